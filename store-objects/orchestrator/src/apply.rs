@@ -10,6 +10,7 @@ use store_objects::wire::{
 use store_objects::{Id, Orchestration, Subnet, network};
 use store_specs::constraints;
 
+use crate::completion::modify_service;
 use crate::nodes::accepts_tasks;
 use crate::plan::Dropped::{self, Superseded};
 use crate::plan::{Change, Grant, ServiceChange, TaskChange};
@@ -55,12 +56,11 @@ impl Change {
                 spec_version,
                 change,
             } => {
-                let id = Id::new(service);
-                let stored = tx.get::<Service>(id);
+                let stored = tx.get::<Service>(Id::new(service));
                 if !stored.is_some_and(|service| service.spec_version == *spec_version) {
                     return Err(Superseded);
                 }
-                tx.modify(id, |service| change.apply(service))?;
+                modify_service(tx, service, now, |service| change.apply(service))?;
                 Ok(())
             }
             Self::AllocateNetwork { network, driver } => {

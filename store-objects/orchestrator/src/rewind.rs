@@ -14,6 +14,7 @@ use store_core::{
 use store_objects::wire::{Node, Service, Task};
 use store_objects::{Id, Orchestration};
 
+use crate::completion::modify_service;
 use crate::control_loop::View;
 use crate::tasks::{created, reached, updated};
 
@@ -94,7 +95,7 @@ impl Stamped<'_> {
     ) -> Result<(), UpdateError> {
         match *self {
             Self::Update(id) => {
-                tx.modify::<Service>(Id::new(id), |service| {
+                modify_service(tx, id, now, |service| {
                     if let Some(status) = &mut service.update_status {
                         status.started_at = Some(began.into());
                     }

@@ -144,7 +144,7 @@ impl Services {
             matches!(&tracked, Entry::Occupied(it) if !affects_slots(&it.get().service, service))
         });
         let tracked = tracked.or_insert_with(|| Box::new(Tracked::new(service)));
-        tracked.see(service, &target);
+        tracked.see(service);
         let timers = if let Some(keys) = keys {
             tracked.check(&target, keys, plan)
         } else {

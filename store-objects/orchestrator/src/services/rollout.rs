@@ -392,7 +392,8 @@ fn needs_update(target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) -> bool {
         Content::New => {
             target.service.update_status.is_none() && slot.tasks.last().is_some_and(is_old_end)
         }
-        _ => slot.has_old_task() && target.room(key) == Room::Paused,
+        // An earlier release may have completed the update, and an upgrade must not repeat it.
+        _ => !target.is_complete() && slot.has_old_task() && target.room(key) == Room::Paused,
     }
 }
 

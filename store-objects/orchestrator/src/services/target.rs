@@ -184,10 +184,9 @@ impl<'a> Target<'a> {
         node.is_some_and(|node| has_state(node, State::Ready))
     }
 
-    /// Whether the last update or rollback has completed. An old task that is left then yields to its successor without an update.
+    /// Whether the last update or rollback has completed.
     pub(super) fn is_complete(&self) -> bool {
         [UpdateState::Completed, UpdateState::RollbackCompleted].contains(&self.update_state())
-            && self.last_start().is_some()
     }
 
     pub(super) fn is_paused(&self) -> bool {

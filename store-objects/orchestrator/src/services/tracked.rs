@@ -15,9 +15,9 @@ use super::rollout::Rollout;
 use super::slot::{Content, Slot, retire};
 use super::slots::Slots;
 use super::target::Target;
+use crate::completion;
 use crate::plan::Plan;
 use crate::slot_key::{SlotKey, is_per_node};
-use crate::tasks::is_wanted;
 
 /// The summary of a service's slots, as of their last checks.
 #[derive(Clone, Debug)]
@@ -32,8 +32,8 @@ pub(super) struct Tracked {
     pub(super) has_lower_limit: bool,
     /// See [`Target::roomy`].
     roomy: Vec<String>,
-    /// Whether a program has replaced the spec, and has left the status of a completed update.
-    has_stale_status: bool,
+    /// Whether the update to the current spec has completed. An old task that is left then yields to its successor without an update.
+    has_completed: bool,
 }
 
 /// The slots that were checked, and when to check each again even if nothing happens.
@@ -48,15 +48,18 @@ impl Tracked {
             planned: BTreeSet::new(),
             has_lower_limit: false,
             roomy: Vec::new(),
-            has_stale_status: false,
+            has_completed: completion::holds(service),
         }
     }
 
     /// Notes the current service, before a check.
-    pub(super) fn see(&mut self, service: &Arc<Service>, target: &Target<'_>) {
-        let is_replaced =
-            || !Arc::ptr_eq(service, &self.service) && service.spec != self.service.spec;
-        self.has_stale_status = target.is_complete() && (self.has_stale_status || is_replaced());
+    pub(super) fn see(&mut self, service: &Arc<Service>) {
+        if affects_slots(&self.service, service) {
+            // Two writes have the same time if the store's clock stands still, as it may in a program's tests.
+            let is_news = service.spec == self.service.spec
+                && service.update_status != self.service.update_status;
+            self.has_completed = is_news && completion::holds(service);
+        }
         self.service = Arc::clone(service);
     }
 
@@ -118,6 +121,7 @@ impl Tracked {
             polled.check(target, stranded.clone(), &mut Plan::new(target.now));
         }
         let mut fresh = Self::new(&self.service);
+        fresh.has_completed = self.has_completed;
         // The tasks do not tell which slots had no room before the update.
         fresh.rollout.clone_from(&self.rollout);
         let mut timers = fresh.check_all(target, &mut Plan::new(target.now));
@@ -144,7 +148,7 @@ impl Tracked {
             Mode::ReplicatedJob(job) => self.occupancy.fill_job(&mut slots, job),
             Mode::Global(_) | Mode::GlobalJob(_) => {}
         }
-        if slots.is_whole && !self.has_stale_status && has_completed(&slots) {
+        if slots.is_whole && self.has_completed {
             self.rollout = None;
             for (key, slot) in &mut slots.assessed {
                 if matches!(slot.content, Content::Outdated) {
@@ -176,26 +180,6 @@ impl Tracked {
         plan.sort_new_ids(first);
         timers
     }
-}
-
-/// Whether the update to the current spec has completed. A program may also replace the spec while no loop runs, so ask the tasks, too.
-fn has_completed(slots: &Slots<'_>) -> bool {
-    let target = slots.target;
-    let tasks = || slots.assessed.values().flat_map(|slot| &slot.tasks);
-    // A release that was rolled back stays in the history, beside the task that it never replaced.
-    let has_had_turn = |slot: &Slot<'_>| {
-        let mut current = slot.tasks.iter().filter(|task| !target.is_outdated(task));
-        current.any(|task| {
-            !slot.has_old_task()
-                || is_wanted(task)
-                || task.spec_version == target.service.spec_version
-        })
-    };
-    target.is_complete()
-        && slots.assessed.values().any(has_had_turn)
-        && !tasks().any(|task| {
-            is_wanted(task) && target.is_of_last_update(task) && target.is_outdated(task)
-        })
 }
 
 /// Whether all slots of a service need a check after a change.

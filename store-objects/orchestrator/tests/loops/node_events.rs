@@ -1,11 +1,12 @@
 //! What happens to a node never changes a service's spec. `simulation::stories` plays the siblings of these cases.
 
+use orchestrator::{Change, Plan, ServiceChange};
 use store_objects::notes::Note;
 use store_objects::wire::TaskState::{Failed, Rejected};
 use store_objects::wire::node_spec::Availability::{Active, Drain, Pause};
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState::{Completed, RollbackCompleted, Updating};
-use store_objects::wire::{Service, ServiceSpec, UpdateConfig};
+use store_objects::wire::{Service, ServiceSpec, UpdateConfig, UpdateStatus};
 use store_objects::{Id, defaults};
 
 use crate::support::*;
@@ -160,6 +161,64 @@ fn a_failure_on_a_node_that_returns_stays_there() {
     }
 }
 
+#[test]
+fn a_completed_update_stays_completed_after_the_clock_was_set_back() {
+    let mut cluster = guarded(&["n1", "n2"], global("web"), |_| {});
+    cluster.node("n2", set_availability(Pause));
+    cluster.update("web", set_image("v2"));
+    wait(&mut cluster);
+    *cluster.clock.lock().unwrap() -= 3600 * SECOND;
+    orchestrator::rewind(&cluster.store, cluster.now()).unwrap();
+    let service = cluster.service("web");
+    cluster.node("n2", set_availability(Active));
+    cluster.change_leader();
+    wait(&mut cluster);
+    assert_eq!(cluster.service("web"), service);
+    assert_eq!(images(&cluster), ["v2", "v2"]);
+}
+
+/// A real clock advances between a plan and its transaction.
+#[test]
+fn an_update_completes_at_the_time_of_its_write() {
+    let cluster = guarded(&["n1"], replicated("web", 1), |_| {});
+    let mut plan = Plan::new(cluster.now() - SECOND);
+    plan.push(vec![Change::Service {
+        service: "web".into(),
+        spec_version: cluster.service("web").spec_version,
+        change: ServiceChange::UpdateStatus(UpdateStatus {
+            state: Completed.into(),
+            completed_at: Some(plan.now().into()),
+            ..UpdateStatus::default()
+        }),
+    }]);
+    orchestrator::commit(&cluster.store, &plan).unwrap();
+    assert_eq!(
+        cluster.update_status("web").completed_at,
+        Some(cluster.now().into())
+    );
+}
+
+/// 0.2.9 stored the time of the plan.
+#[test]
+fn an_upgrade_repeats_no_completed_update() {
+    let mut cluster = guarded(&["n1", "n2"], global("web"), |_| {});
+    cluster.node("n2", set_availability(Pause));
+    cluster.update("web", set_image("v2"));
+    wait(&mut cluster);
+    let planned_at = cluster.now() - MILLISECOND;
+    let write = |service: &mut Service| {
+        service.update_status.as_mut().unwrap().completed_at = Some(planned_at.into());
+    };
+    cluster
+        .store
+        .update(|tx| tx.modify(Id::new("web"), write))
+        .unwrap();
+    let service = cluster.service("web");
+    cluster.change_leader();
+    wait(&mut cluster);
+    assert_eq!(cluster.service("web"), service);
+}
+
 /// All tasks were replaced at once if a task in the history had that spec.
 #[test]
 fn a_spec_that_a_program_writes_over_a_completed_update_is_still_rolled_out() {
@@ -183,6 +242,7 @@ fn a_spec_that_a_program_writes_over_a_completed_update_is_still_rolled_out() {
             tasks
         };
         cluster.update("web", set_image("v2"));
+        let rejected = cluster.service("web").spec_version.filter(|_| fails);
         if fails {
             cluster.settle();
             cluster.report(&with_image(&cluster, "v2")[0].id, Failed);
@@ -194,7 +254,7 @@ fn a_spec_that_a_program_writes_over_a_completed_update_is_still_rolled_out() {
         );
         let write = |service: &mut Service| {
             set_image(written)(service.spec.as_mut().unwrap());
-            service.spec_version = service.meta.unwrap().version;
+            service.spec_version = rejected.or_else(|| service.meta?.version);
         };
         cluster
             .store

@@ -112,8 +112,8 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "a node that returns begins an update",
         file: "store-objects/orchestrator/src/services/tracked.rs",
-        original: "has_completed(&slots)",
-        replacement: "!BUG && has_completed(&slots)",
+        original: "slots.is_whole && self.has_completed",
+        replacement: "!BUG && slots.is_whole && self.has_completed",
     },
     Edit {
         what: "the order of mounts counts",

@@ -3,12 +3,14 @@
 //! A [`Story`] is played in steps of a second, and an [`Operator`] checks the rules of the manual. If no node has an event, a [`Client`]
 //! checks stricter ones, too. A story that breaks a rule is shrunk, and printed as `docker` commands.
 
+mod direct_write;
 mod node_rules;
 mod nodes;
 mod rules;
 mod story;
 
 use std::panic::catch_unwind;
+use std::sync::Arc;
 use std::time::Duration;
 
 use proposer::testing::{Random, for_each_seed};
@@ -17,7 +19,7 @@ use store_objects::Id;
 use store_objects::notes::Note;
 use store_objects::wire::TaskState::{Assigned, Failed, Ready, Rejected, Running, Shutdown};
 use store_objects::wire::node_status::State;
-use store_objects::wire::{Node, Task};
+use store_objects::wire::{Node, Service, Task};
 use store_specs::task_times::reached;
 
 use self::node_rules::Operator;
@@ -39,6 +41,11 @@ fn a_deployment_arrives_is_watched_can_be_rolled_back_and_ends() {
 #[test]
 fn what_happens_to_a_node_never_changes_the_spec() {
     simulate(4, Story::with_nodes);
+}
+
+#[test]
+fn a_spec_that_a_program_writes_gets_an_update() {
+    simulate(8, Story::with_direct_write);
 }
 
 #[test]
@@ -89,6 +96,7 @@ fn play_or_panic(story: &Story) -> Verdict {
         operator: Operator::new(&cluster, story.exclusion.is_some()),
         nodes: story.node_names(),
         lifetime: story.lifetime * SECOND,
+        history: vec![cluster.service("web")],
         cluster,
         releases: story.releases.clone(),
         deployed: 0,
@@ -96,7 +104,10 @@ fn play_or_panic(story: &Story) -> Verdict {
         restart_delay: story.restart_delay * SECOND,
     };
     story.steps.iter().try_for_each(|step| run.take(*step))?;
-    run.finish()
+    run.finish()?;
+    story.write.map_or(Ok(()), |it| {
+        it.play(&mut run.cluster, &mut run.operator, &run.history)
+    })
 }
 
 struct Run {
@@ -105,6 +116,7 @@ struct Run {
     operator: Operator,
     nodes: &'static [&'static str],
     lifetime: Duration,
+    history: Vec<Arc<Service>>,
     /// Whether a task has made no progress in this second.
     is_hanging: bool,
     /// What the tasks of each release do from now on.
@@ -157,6 +169,7 @@ impl Run {
                 }
             }
         }
+        self.history.push(self.cluster.service("web"));
         match step.wait {
             Wait::Seconds(seconds) => (0..seconds).try_for_each(|_| self.tick()),
             Wait::End => self.finish(),

@@ -182,6 +182,31 @@ impl Operator {
             .require(is_good, "a release that no slot has run is not good")
     }
 
+    /// Lets the loops work on a spec that a program has just written.
+    pub(super) fn check_direct_write(&mut self, cluster: &mut Cluster) -> Verdict {
+        self.refresh(cluster);
+        cluster.settle();
+        let before = self.refresh(cluster);
+        let slot = |task: &Task| {
+            (
+                task.slot,
+                before.replicas().is_none().then(|| task.node_id.clone()),
+            )
+        };
+        let is_replaced = |old: &Arc<Task>| {
+            let is_other = |it: &Arc<Task>| slot(it) == slot(old) && it.id != old.id;
+            state(old) == Running
+                && before.suits(&old.node_id)
+                && !before.tasks.iter().any(is_other)
+                && self.seen.tasks.iter().any(is_other)
+        };
+        let is_unwatched = before.is_complete() && before.status == self.seen.status;
+        self.seen.require(
+            !(is_unwatched && before.tasks.iter().any(is_replaced)),
+            "only an update rolls out a spec that a program wrote",
+        )
+    }
+
     /// Checks one plan of the loops.
     pub(super) fn look(&mut self, cluster: &Cluster) -> Verdict {
         let before = self.refresh(cluster);

@@ -7,6 +7,7 @@ use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::{Service, UpdateConfig};
 
+use super::direct_write::DirectWrite;
 use super::nodes::{CONSTRAINTS, Exclusion, NODES, NodeEvent};
 use crate::support::*;
 
@@ -35,6 +36,7 @@ pub(super) struct Story {
     /// Release N has the image `vN`. The service begins with release 0.
     pub(super) releases: Vec<Release>,
     pub(super) steps: Vec<Step>,
+    pub(super) write: Option<DirectWrite>,
 }
 
 /// The times are in seconds.
@@ -154,6 +156,7 @@ impl Story {
             max_attempts: random.pick(&[0, 0, 1, 2]).unwrap(),
             releases: vec![Release::GOOD],
             steps: Vec::new(),
+            write: None,
             nodes: None,
             exclusion: None,
             lifetime: 1,
@@ -241,6 +244,16 @@ impl Story {
             wait: Wait::Seconds(0),
         });
         story.steps.extend(repairs);
+        story
+    }
+
+    /// Like [`Story::with_nodes`], but the nodes stay as they are, and a program then writes an earlier spec.
+    pub(super) fn with_direct_write(random: &mut Random) -> Self {
+        let mut story = Self::with_nodes(random);
+        story
+            .steps
+            .truncate(story.steps.len() - NodeEvent::REPAIRS.len());
+        story.write = Some(DirectWrite::new(random));
         story
     }
 
@@ -362,6 +375,6 @@ impl fmt::Display for Story {
                 Wait::End => writeln!(out, "# wait for the end of the update"),
             }?;
         }
-        Ok(())
+        self.write.map_or(Ok(()), |it| writeln!(out, "# {it:?}"))
     }
 }

@@ -100,8 +100,10 @@ async fn a_follower_that_stops_for_its_disk_says_so() {
         if let Err(error) = control.create_config(request).await {
             // The process may have ended between two requests.
             let is_gone = std::error::Error::source(&error).is_some();
+            // The words between these depend on which call meets the failure first.
+            let cause = ["the log has failed", "No space left on device"];
             assert!(
-                is_gone || error.message().contains("cannot write to the disk"),
+                is_gone || cause.iter().all(|it| error.message().contains(it)),
                 "{error}"
             );
             return;

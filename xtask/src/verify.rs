@@ -235,13 +235,14 @@ pub(crate) fn for_release() -> Result<Vec<&'static str>> {
     for (name, found) in [
         ("upgrade", Ok(())),
         ("page", page::find_tools()),
-        ("sanitizers address", Sanitizer::Address.find()),
-        ("sanitizers thread", Sanitizer::Thread.find()),
-        ("sanitizers valgrind", Sanitizer::Valgrind.find()),
         ("docker", docker::find_clients()),
         ("networks engines", docker::find_engine()),
         ("takeover", docker::find_engine()),
         ("machines", docker::find_engine()),
+        // These take longest, so they delay no other failure.
+        ("sanitizers address", Sanitizer::Address.find()),
+        ("sanitizers thread", Sanitizer::Thread.find()),
+        ("sanitizers valgrind", Sanitizer::Valgrind.find()),
     ] {
         let command = CommandLine::parse(&format!("cargo xtask verify {name}"))?;
         let mut row = Row::new(Check::new(name, Unit::Once, 0, [command]));

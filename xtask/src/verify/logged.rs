@@ -31,7 +31,7 @@ pub(super) enum End {
 
 pub(super) struct Run {
     pub(super) end: End,
-    output: String,
+    pub(super) output: String,
 }
 
 impl Run {

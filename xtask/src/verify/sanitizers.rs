@@ -8,12 +8,18 @@
 //! The engine's unit tests run twice. With the page allocator that is shipped, the tools cannot see that a page was freed and reused. With
 //! `--cfg fresh_pages`, each page comes from the global allocator and returns to it at once, so they know its bounds and lifetime.
 
-use anyhow::{Context as _, Result, bail};
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, thread};
+
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::ValueEnum;
 
 use crate::command_line::CommandLine;
 use crate::test;
+use crate::workspace::root;
 
+use super::logged::{End, Run};
 use super::{PLATFORM, nightly};
 
 /// A tool that checks the tests.
@@ -57,16 +63,44 @@ const SUITES: &[Suite] = &[
 /// Number of cases per property test under valgrind, which is about thirty times slower.
 const VALGRIND_CASES: &str = "4";
 
+/// A suite has hung if it takes longer than this, with its build.
+const SUITE_LIMIT: Duration = Duration::from_hours(2);
+
 /// Runs the sanitizers named in `only`, or all.
 ///
 /// # Errors
 /// If a sanitizer is not installed or reports an error, or a test fails.
 pub(super) fn run(only: &[Sanitizer]) -> Result<()> {
     run_each(only, Sanitizer::find, |sanitizer| {
-        for suite in SUITES {
-            sanitizer.command(suite)?.run()?;
-        }
+        let commands = SUITES.iter().map(|suite| sanitizer.command(suite));
+        let logs = root().join(sanitizer.directory());
+        run_together(&commands.collect::<Result<Vec<_>>>()?, &logs)
+    })
+}
+
+/// Runs the suites at the same time, because most of them use one core. Each writes to a file in `logs`, which is printed at its end.
+fn run_together(suites: &[CommandLine], logs: &Path) -> Result<()> {
+    fs::create_dir_all(logs).with_context(|| format!("failed to create {}", logs.display()))?;
+    let run = |number: usize, suite: &CommandLine| {
+        let log = logs.join(format!("{number}.log"));
+        println!("$ {suite} &> {}", log.display());
+        let Run { end, output } = Run::of(suite, &log, SUITE_LIMIT)?;
+        print!("{output}");
+        ensure!(
+            end == End::Passed,
+            "`{suite}` has not passed; its output is in {}",
+            log.display()
+        );
         Ok(())
+    };
+    thread::scope(|scope| {
+        let mut threads = Vec::new();
+        for (number, suite) in suites.iter().enumerate() {
+            threads.push(scope.spawn(move || run(number, suite)));
+        }
+        threads
+            .into_iter()
+            .try_for_each(|thread| thread.join().expect("a run does not panic"))
     })
 }
 
@@ -104,6 +138,11 @@ impl Sanitizer {
         }
     }
 
+    /// Returns the directory of its builds and logs, relative to the workspace.
+    fn directory(self) -> String {
+        format!("target/sanitizers/{}", self.name())
+    }
+
     /// Checks that the required tools are installed.
     ///
     /// # Errors
@@ -118,16 +157,17 @@ impl Sanitizer {
 
     /// Returns the command that runs a suite with it.
     fn command(self, suite: &Suite) -> Result<CommandLine> {
-        let name = self.name();
-        let test = format!(
-            "test --package store-core {} --target {PLATFORM} --target-dir target/sanitizers/{name}",
-            suite.targets
-        );
-        let pages = if suite.has_fresh_pages {
-            " --cfg=fresh_pages"
+        // A build with other flags must not replace a program that another suite is about to start.
+        let (pages, build) = if suite.has_fresh_pages {
+            (" --cfg=fresh_pages", "fresh")
         } else {
-            ""
+            ("", "shipped")
         };
+        let test = format!(
+            "test --package store-core {} --target {PLATFORM} --target-dir {}/{build}",
+            suite.targets,
+            self.directory()
+        );
         let command = match self {
             Self::Address => nightly::cargo(&test)?
                 .env("RUSTFLAGS", format!("-Zsanitizer=address{pages}"))
@@ -169,8 +209,6 @@ impl Sanitizer {
 mod tests {
     use std::cell::RefCell;
 
-    use anyhow::ensure;
-
     use super::*;
 
     fn shown(sanitizer: Sanitizer) -> String {
@@ -190,17 +228,17 @@ mod tests {
         let address = shown(Sanitizer::Address);
         assert!(address.starts_with("RUSTFLAGS=-Zsanitizer=address "));
         assert!(address.contains("rustup run nightly cargo test --package store-core --lib"));
-        assert!(
-            address
-                .ends_with("--target-dir target/sanitizers/address -- --include-ignored engine::")
-        );
+        assert!(address.ends_with(
+            "--target-dir target/sanitizers/address/shipped -- --include-ignored engine::"
+        ));
         let fresh = Sanitizer::Address.command(&SUITES[1]).unwrap().to_string();
         assert!(fresh.contains("=address --cfg=fresh_pages"), "{fresh}");
+        assert!(fresh.contains("sanitizers/address/fresh "), "{fresh}");
         let thread = shown(Sanitizer::Thread);
         assert!(thread.contains("-Zsanitizer=thread"), "{thread}");
         assert!(
             thread.ends_with(
-                "target/sanitizers/thread -- --test-threads=1 --include-ignored engine::"
+                "target/sanitizers/thread/shipped -- --test-threads=1 --include-ignored engine::"
             ),
             "{thread}"
         );
@@ -245,6 +283,28 @@ mod tests {
         let (ran, result) = without_valgrind(&[Sanitizer::Thread]);
         assert_eq!(ran, [Sanitizer::Thread]);
         result.unwrap();
+    }
+
+    #[test]
+    fn suites_run_at_the_same_time_and_each_must_pass() {
+        let dir = tempfile::tempdir().unwrap();
+        let run = |scripts: [&str; 2]| {
+            let suites = scripts.map(|script| {
+                let script = format!("cd \"$0\"; echo 'test result: ok. 1 passed'; {script}");
+                CommandLine::parse("sh -c")
+                    .unwrap()
+                    .args([script])
+                    .paths([dir.path()])
+            });
+            run_together(&suites, dir.path())
+        };
+        run(["mkfifo pipe", "true"]).unwrap();
+        // Neither end of a pipe opens without the other.
+        run(["cat pipe", "echo > pipe"]).unwrap();
+        for (scripts, log) in [(["false", "true"], "0.log"), (["true", "false"], "1.log")] {
+            let error = run(scripts).unwrap_err().to_string();
+            assert!(error.ends_with(log), "{error}");
+        }
     }
 
     #[test]

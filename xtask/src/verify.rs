@@ -239,7 +239,7 @@ pub(crate) fn for_release() -> Result<Vec<&'static str>> {
         ("networks engines", docker::find_engine()),
         ("takeover", docker::find_engine()),
         ("machines", docker::find_engine()),
-        // These take longest, so they delay no other failure.
+        // The sanitizers are slow. They run last, so that other failures show early.
         ("sanitizers address", Sanitizer::Address.find()),
         ("sanitizers thread", Sanitizer::Thread.find()),
         ("sanitizers valgrind", Sanitizer::Valgrind.find()),

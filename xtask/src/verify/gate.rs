@@ -137,11 +137,8 @@ impl fmt::Display for Gate {
             };
             let result = match row.end {
                 None => "NOT RUN",
-                Some(End::Passed) if row.skips.is_empty() => "passed",
-                Some(End::Passed) => "passed, with skips",
-                Some(End::Failed) => "FAILED",
-                Some(End::RanNothing) => "FAILED: no test ran",
-                Some(End::Hung) => "FAILED: it hung",
+                Some(End::Passed) if !row.skips.is_empty() => "passed, with skips",
+                Some(end) => end.text(),
             };
             let time = format!("{} s", row.took.as_secs());
             line([row.check.name, &size, &row.tests.to_string(), &time, result])?;

@@ -29,6 +29,17 @@ pub(super) enum End {
     Hung,
 }
 
+impl End {
+    pub(super) const fn text(self) -> &'static str {
+        match self {
+            Self::Passed => "passed",
+            Self::Failed => "FAILED",
+            Self::RanNothing => "FAILED: no test ran",
+            Self::Hung => "FAILED: it hung",
+        }
+    }
+}
+
 pub(super) struct Run {
     pub(super) end: End,
     pub(super) output: String,

@@ -88,7 +88,8 @@ fn run_together(suites: &[CommandLine], logs: &Path) -> Result<()> {
         print!("{output}");
         ensure!(
             end == End::Passed,
-            "`{suite}` has not passed; its output is in {}",
+            "`{suite}` {}; its output is in {}",
+            end.text(),
             log.display()
         );
         Ok(())
@@ -305,6 +306,9 @@ mod tests {
             let error = run(scripts).unwrap_err().to_string();
             assert!(error.ends_with(log), "{error}");
         }
+        let empty = run_together(&[CommandLine::parse("true").unwrap()], dir.path());
+        let error = empty.unwrap_err().to_string();
+        assert!(error.contains("FAILED: no test ran"), "{error}");
     }
 
     #[test]

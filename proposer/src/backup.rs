@@ -60,6 +60,9 @@ pub fn read<T>(
     let mut magic = Vec::new();
     from.take(STAMP.magic.len() as u64)
         .read_to_end(&mut magic)?;
+    if let Some(what) = other_file(&magic) {
+        return Err(RestoreError::OtherFile(what.to_owned()));
+    }
     let mut source = Source {
         from: &mut magic.as_slice().chain(from),
         offset: 0,
@@ -82,6 +85,36 @@ pub fn read<T>(
         RestoreError::Io(error) => error.downcast().unwrap_or_else(RestoreError::Io),
         error => error,
     })
+}
+
+/// Says what a file with this beginning is, and what to do with it, if users take such files for backups.
+#[must_use]
+pub fn other_file(begin: &[u8]) -> Option<&'static str> {
+    const KNOWN: [(&[u8], &str); 6] = [
+        (
+            b"\x1f\x8b",
+            "it is compressed with gzip; decompress it first",
+        ),
+        (
+            b"\x28\xb5\x2f\xfd",
+            "it is compressed with zstd; decompress it first",
+        ),
+        (
+            b"\xfd7zXZ\0",
+            "it is compressed with xz; decompress it first",
+        ),
+        (b"age-encr", "it is encrypted with age; decrypt it first"),
+        (
+            b"-----BEG",
+            "it is armored text, as from `age --armor`; decrypt it first",
+        ),
+        (
+            b"{\"export",
+            "it is an export; `import` turns it into a backup",
+        ),
+    ];
+    let found = KNOWN.iter().find(|(magic, _)| begin.starts_with(magic));
+    found.map(|(_, what)| *what)
 }
 
 struct Sealing<'a> {

@@ -23,6 +23,8 @@ pub mod erased;
 
 mod stamp;
 
+mod advice;
+
 mod start_error;
 
 mod tail;

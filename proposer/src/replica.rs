@@ -288,6 +288,9 @@ pub enum RestoreError {
     /// It contains an object that violates a rule of its table.
     #[error("the saved state holds an object that its table refuses: {0}")]
     Object(String),
+    /// It is another kind of file, such as a compressed one.
+    #[error("this is not a backup: {0}")]
+    OtherFile(String),
     /// It is encrypted, and no key was given.
     #[error("the backup is encrypted; give the key that it was saved with")]
     MissingKey,

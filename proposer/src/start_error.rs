@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::advice::SALVAGE_ADVICE;
 use crate::{NewerFormat, RestoreError, Version};
 
 /// Why a proposer cannot start. Nothing on disk was changed.
@@ -15,7 +16,7 @@ pub enum StartError {
     #[error("the schema is invalid: {0}")]
     Schema(String),
     /// A file is damaged.
-    #[error("{path}: damaged at offset {offset}: {what}; {}", after_damage(*offset, *intact, *lost))]
+    #[error("{path}: damaged at offset {offset}: {what}; {} may be lost. {SALVAGE_ADVICE}", endangered(*intact, *lost))]
     Damaged {
         /// The file.
         path: String,
@@ -74,7 +75,7 @@ pub enum StartError {
     },
     /// The key is right, but a part of a file was not written with it, or not at this place.
     #[error(
-        "{path}: authentication fails at offset {offset}: the file was changed or replaced; keep the directory, and restore a backup beside it"
+        "{path}: authentication fails at offset {offset}: the file was changed or replaced. {SALVAGE_ADVICE}"
     )]
     Tampered {
         /// The file.
@@ -111,6 +112,24 @@ pub enum StartError {
     },
 }
 
+impl StartError {
+    /// Whether a file is damaged or missing, so that other files may replace it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_damage(&self) -> bool {
+        matches!(
+            self,
+            Self::Damaged { .. }
+                | Self::Incomplete { .. }
+                | Self::Tampered { .. }
+                | Self::Restore {
+                    source: RestoreError::Damaged { .. },
+                    ..
+                }
+        )
+    }
+}
+
 /// Shows the same text as [`Display`](fmt::Display), because a `main` that returns the error prints this form.
 impl fmt::Debug for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -118,22 +137,12 @@ impl fmt::Debug for StartError {
     }
 }
 
-/// Returns advice on how to recover from damage, and what that would lose.
-fn after_damage(offset: u64, intact: Version, lost: Option<Version>) -> String {
-    if let (0, Some(last)) = (offset, lost) {
-        return format!(
-            "copy the file, and restore it from a backup. If you have none, keep the whole directory: records up to version {last} are \
-             still in it"
-        );
-    }
+/// Names the versions that follow the damage.
+fn endangered(intact: Version, lost: Option<Version>) -> String {
     let next = intact.next();
-    let lost = match lost {
+    match lost {
         Some(version) if version > next => format!("versions {next} to {version}"),
         Some(_) => format!("version {next}"),
         None => format!("everything after version {intact}"),
-    };
-    format!(
-        "everything up to version {intact} is intact. Keep the directory, and restore a backup beside it. If you have none, copy the directory, \
-         then cut this file to {offset} bytes, and move later log files and the file `log-end` elsewhere; this loses {lost}"
-    )
+    }
 }

@@ -8,10 +8,12 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
+use crate::advice::SALVAGE_ADVICE;
 use crate::disk::files::open_file;
 use crate::disk::flush::flush_file;
 use crate::disk::record::{Fields, Reader};
 use crate::disk::state_dir::StateDir;
+use crate::disk::torn;
 use crate::{Stamp, StartError, Version};
 
 /// The type of the file in its [`Stamp`].
@@ -39,6 +41,12 @@ impl LogEnd {
         Self::decode(bytes.first_chunk()?)
     }
 
+    /// Returns the path of the file if it is damaged. A power loss can leave it empty, or with only zeros.
+    pub(crate) fn damaged_file(state_dir: &StateDir) -> Option<PathBuf> {
+        let is_written = fs::read(path(state_dir)).is_ok_and(|bytes| torn::written(&bytes) > 0);
+        (is_written && Self::noted(state_dir).is_none()).then(|| path(state_dir))
+    }
+
     /// Returns the error for a log that ends before this noted end, at version `found`.
     pub(crate) fn missing(self, state_dir: &StateDir, found: Version) -> StartError {
         let noted = self.version;
@@ -46,9 +54,7 @@ impl LogEnd {
             path: state_dir.log_path().display().to_string(),
             what: format!(
                 "the log ends at version {found}, but it was on disk up to version {noted}: its end was removed or overwritten. \
-                 Keep the directory, and restore a backup beside it. If you have none, move the file `{}` elsewhere to continue from what \
-                 is left; this loses all versions after {found}",
-                path(state_dir).display()
+                 {SALVAGE_ADVICE}"
             ),
         }
     }

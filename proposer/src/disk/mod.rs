@@ -29,5 +29,6 @@ pub(crate) mod scan;
 pub mod simulated;
 pub(crate) mod state_dir;
 pub(crate) mod stored_file;
+pub(crate) mod survey;
 pub(crate) mod torn;
 pub(crate) mod vault;

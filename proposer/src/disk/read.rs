@@ -6,12 +6,12 @@ use std::fs::File;
 
 use crate::disk::files::{failed, open_file};
 use crate::disk::flush::{evict, is_refusal};
-use crate::disk::head::Head;
+use crate::disk::head::{Checkpoint, Head};
 use crate::disk::log::End;
 use crate::disk::log_end::LogEnd;
 use crate::disk::record::Record;
 use crate::disk::reserve::Reserve;
-use crate::disk::scan::{self, Item, LogFile, Scan};
+use crate::disk::scan::{self, Found, Item, LogFile, Scan};
 use crate::disk::state_dir::StateDir;
 use crate::{StartError, Version};
 
@@ -66,11 +66,13 @@ impl LogFiles {
                 evicted => evicted.map_err(failed(&last.path))?,
             }
             let first = Scan::open(&state_dir.vault, &last.path, Version::ZERO)?.next();
-            match first.map(|found| Ok(found?.what)) {
+            match first.map(|found| found.map(|found| found.what)) {
                 None => {}
                 Some(Ok(Item::End { torn })) => torn_bytes += torn,
-                // A reader may want only the earlier files.
-                Some(Err(error)) if !state_dir.is_read_only => return Err(error),
+                // A reader may want only the earlier files, and reports damage with the versions before it.
+                Some(Err(error)) if !state_dir.is_read_only && !error.is_damage() => {
+                    return Err(error);
+                }
                 Some(_) => break,
             }
             files.pop();
@@ -89,6 +91,21 @@ impl LogFiles {
     pub(crate) fn are_missing(&self, state_dir: &StateDir) -> bool {
         let was_used = || Reserve::exists(state_dir) || LogEnd::noted(state_dir).is_some();
         self.files.is_empty() && was_used()
+    }
+
+    /// Leaves out the files that a saved state replaces, and returns them. They precede the last file whose head `is_saved` accepts.
+    pub(crate) fn skip_saved(
+        &mut self,
+        state_dir: &StateDir,
+        is_saved: impl Fn(Checkpoint) -> bool,
+    ) -> Vec<LogFile> {
+        let is_enough = |(_, file): &(Version, LogFile)| {
+            let first =
+                Scan::open(&state_dir.vault, &file.path, Version::ZERO).map(|mut it| it.next());
+            matches!(first, Ok(Some(Ok(Found { what: Item::Head(head), .. }))) if is_saved(head.checkpoint))
+        };
+        let first = self.files.iter().rposition(is_enough).unwrap_or(0);
+        self.files.drain(..first).map(|(_, file)| file).collect()
     }
 
     /// Reads all files.
@@ -143,6 +160,11 @@ impl LogFiles {
             self.last = end;
         }
         Ok(())
+    }
+
+    /// Returns the files, oldest first.
+    pub(crate) fn list(&self) -> Vec<LogFile> {
+        self.files.iter().map(|(_, file)| file.clone()).collect()
     }
 
     /// Returns the last file and its end.

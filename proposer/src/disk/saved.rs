@@ -6,6 +6,7 @@ use std::fs::{File, rename};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::advice::SALVAGE_ADVICE;
 use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{failed, len_if_found, open_file, paths_in, remove_if_found};
 use crate::disk::flush::flush_dir;
@@ -16,7 +17,6 @@ use crate::{LogPosition, Replica, RestoreError, StartError, Version};
 pub(crate) const PURPOSE: &str = "saved state";
 const PREFIX: &str = "state-";
 const PART: &str = "state.part";
-const ADVICE: &str = "keep the directory, and restore a backup beside it";
 
 /// Saves a state durably. `save` writes it, and returns its position.
 pub(crate) fn write(
@@ -78,12 +78,7 @@ pub(crate) fn restore_newest<T>(
     let dir = vault.dir();
     let mut damaged = None;
     for (version, path) in list(dir).map_err(failed(dir))?.into_iter().rev() {
-        let file = open_file(&path, File::options().read(true))
-            .and_then(|file| StoredFile::open(file, &vault.mode(), PURPOSE));
-        match file
-            .map_err(RestoreError::Io)
-            .and_then(|file| replica.restore(&mut file.read(0..u64::MAX)))
-        {
+        match read(vault, &path, |saved| replica.restore(saved)) {
             Ok(position) => {
                 let position = Some(position);
                 return Ok(Restored { position, damaged });
@@ -95,7 +90,10 @@ pub(crate) fn restore_newest<T>(
                 error => return Err(error),
             },
             Err(RestoreError::Damaged { offset, what }) => {
-                let (path, what) = (path.display().to_string(), format!("{what}; {ADVICE}"));
+                let (path, what) = (
+                    path.display().to_string(),
+                    format!("{what}. {SALVAGE_ADVICE}"),
+                );
                 let source = RestoreError::Damaged { offset, what };
                 damaged.get_or_insert((version, StartError::Restore { path, source }));
             }
@@ -109,7 +107,17 @@ pub(crate) fn restore_newest<T>(
     Ok(Restored { position, damaged })
 }
 
-fn path(dir: &Path, version: Version) -> PathBuf {
+/// Passes the content of a saved state to `load`.
+pub(crate) fn read<T>(
+    vault: &Vault,
+    path: &Path,
+    load: impl FnOnce(&mut dyn io::Read) -> Result<T, RestoreError>,
+) -> Result<T, RestoreError> {
+    let file = open_file(path, File::options().read(true))?;
+    load(&mut StoredFile::open(file, &vault.mode(), PURPOSE)?.read(0..u64::MAX))
+}
+
+pub(crate) fn path(dir: &Path, version: Version) -> PathBuf {
     dir.join(format!("{PREFIX}{:020}", version.get()))
 }
 

@@ -57,6 +57,36 @@ pub(crate) fn files(dir: &Path) -> Result<Vec<LogFile>, StartError> {
     Ok(files)
 }
 
+/// Adds to an error about damage the greatest version of all intact records after it. The reader already has the version `reached`.
+pub(crate) fn with_loss(mut error: StartError, reached: Version) -> StartError {
+    if let StartError::Damaged {
+        path,
+        offset,
+        intact,
+        lost,
+        ..
+    } = &mut error
+    {
+        *intact = reached.max(*intact);
+        *lost = last_version_after(path.as_ref(), *offset).filter(|last| last > intact);
+    }
+    error
+}
+
+/// Returns the greatest version of all intact records after `offset`, in this file and later ones.
+fn last_version_after(damaged: &Path, offset: u64) -> Option<Version> {
+    let files = files(damaged.parent()?).ok()?;
+    let last_of = |file: &LogFile| {
+        let offset = if file.path == damaged { offset } else { 0 };
+        let bytes = fs::read(&file.path).ok()?;
+        let part = bytes.get(usize::try_from(offset).ok()?..)?;
+        let headers = Header::find(part, offset);
+        headers.map(|(_, header)| header.version()).max()
+    };
+    let later = files.iter().filter(|file| *file.path >= *damaged);
+    later.filter_map(last_of).max()
+}
+
 /// Reads one log file from its beginning.
 pub(crate) struct Scan {
     path: PathBuf,
@@ -115,14 +145,14 @@ impl Scan {
         })
     }
 
-    /// Returns the error for damage at `offset`. It includes which versions would be lost.
+    /// Returns the error for damage at `offset`. [`with_loss`] completes it.
     pub(crate) fn damaged(&self, offset: u64, what: impl Into<String>) -> StartError {
         StartError::Damaged {
             path: self.path.display().to_string(),
             offset,
             what: what.into(),
             intact: self.version,
-            lost: self.last_version_after(offset),
+            lost: None,
         }
     }
 
@@ -134,23 +164,20 @@ impl Scan {
         }
     }
 
-    /// Returns the greatest version of all intact records after `offset`, in this file and later ones.
-    fn last_version_after(&self, offset: u64) -> Option<Version> {
-        let later = self.path.parent().and_then(|dir| files(dir).ok());
-        let later = later.into_iter().flatten().map(|file| file.path);
-        let later = later.filter(|path| *path > self.path);
-        let parts =
-            std::iter::once((self.path.clone(), offset)).chain(later.zip(std::iter::repeat(0)));
-        parts
-            .filter_map(|(path, offset)| {
-                let bytes = fs::read(path).ok()?;
-                let part = bytes.get(usize::try_from(offset).ok()?..)?;
-                Header::find(part, offset)
-                    .map(|(_, header)| header.version())
-                    .max()
-            })
-            .max()
-            .filter(|last| *last > self.version)
+    /// Continues at the first intact header after the damage at `offset`, if there is one.
+    pub(crate) fn skip_damage(&mut self, offset: u64) -> Result<(), StartError> {
+        // The head says whether the records are encrypted, and with which key.
+        if offset == 0 && self.mode.data_key().is_some() {
+            return Ok(());
+        }
+        let after = offset + 1;
+        let rest = self.from.rest_from(after).map_err(failed(&self.path))?;
+        if let Some((at, _)) = Header::find(&rest, after).next() {
+            (self.from.read, self.ended) = (after + at, false);
+            let moved = self.from.from.seek(SeekFrom::Start(after + at));
+            moved.map_err(failed(&self.path))?;
+        }
+        Ok(())
     }
 
     /// Returns the offset after the last record read.
@@ -219,10 +246,7 @@ impl Scan {
                 ),
             ));
         }
-        let from = &mut self.from.from;
-        from.seek(SeekFrom::Start(offset))?;
-        let mut rest = Vec::new();
-        from.read_to_end(&mut rest).during(Operation::Read)?;
+        let rest = self.from.rest_from(offset)?;
         let torn = torn::written(&rest);
         let is_end =
             torn == 0 || why == io::ErrorKind::UnexpectedEof || torn::is_torn(&rest, offset);
@@ -253,6 +277,15 @@ impl Iterator for Scan {
 struct CountingReader {
     from: BufReader<File>,
     read: u64,
+}
+
+impl CountingReader {
+    fn rest_from(&mut self, offset: u64) -> io::Result<Vec<u8>> {
+        self.from.seek(SeekFrom::Start(offset))?;
+        let mut rest = Vec::new();
+        self.from.read_to_end(&mut rest).during(Operation::Read)?;
+        Ok(rest)
+    }
 }
 
 impl Read for CountingReader {

@@ -30,6 +30,7 @@ use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{failed, if_found, open_file};
 use crate::disk::flush::OpenDir;
 use crate::disk::record::damage;
+use crate::disk::saved;
 use crate::disk::vault::Vault;
 
 /// How long to wait for the lock. After a process was killed, it keeps the lock until the system has freed its memory.
@@ -160,6 +161,19 @@ fn open_dir(path: PathBuf, flags: OFlags) -> Result<OpenDir, StartError> {
 pub fn has_log(dir: &Path) -> bool {
     let mut files = dir.join("log").read_dir().into_iter().flatten().flatten();
     files.any(|file| file.path().extension().is_some_and(|end| end == "wal"))
+}
+
+/// Fails unless a directory has a log or a saved state. Reads none of them.
+pub(crate) fn expect_journal(dir: &Path) -> Result<(), StartError> {
+    let states = if_found(saved::list(dir)).map_err(failed(dir))?;
+    // Opening a member's directory fails with a better error.
+    if has_log(dir) || has_log(&dir.join("log")) || states.is_some_and(|it| !it.is_empty()) {
+        return Ok(());
+    }
+    Err(StartError::Incomplete {
+        path: dir.display().to_string(),
+        what: "there is no journal here; check the path, and that its volume is mounted".to_owned(),
+    })
 }
 
 /// Ensures that `path` still leads to the open `file`.

@@ -1,19 +1,24 @@
-//! Makes a backup the first saved state of a journal. The rename of that state is the one step that counts: after a crash before it, the
-//! directory is still empty.
+//! Makes a backup, or what is left of a damaged journal, the first saved state of a new journal. The rename of that state is the one step
+//! that counts: after a crash before it, the directory is still empty.
 
 use std::path::Path;
 
 use crate::disk::files::failed;
-use crate::disk::state_dir::StateDir;
+use crate::disk::state_dir::{StateDir, expect_journal};
+use crate::disk::vault::Vault;
 use crate::disk::{saved, scan};
-use crate::erased::Replica;
-use crate::{StartError, backup};
+use crate::erased::{Decode, Proposal, Replica};
+use crate::journal::JournalStats;
+use crate::journal::salvage::salvage;
+use crate::{Applied, LogPosition, ProposalId, StartError, Version, backup};
 
+/// Returns statistics that say what was salvaged.
 pub(super) fn bootstrap(
     state_dir: &StateDir,
-    file: &Path,
+    source: &Path,
     replica: &Replica,
-) -> Result<(), StartError> {
+    decode: Decode,
+) -> Result<JournalStats, StartError> {
     let (dir, vault) = (state_dir.path(), &state_dir.vault);
     if !scan::files(state_dir.log_path())?.is_empty()
         || !saved::list(dir).map_err(failed(dir))?.is_empty()
@@ -23,9 +28,61 @@ pub(super) fn bootstrap(
             what: "it already has a state; start without the backup to use that state, or choose an empty directory".to_owned(),
         });
     }
-    let state = backup::first_state(file, vault.key().as_ref(), replica)?;
+    if source.is_dir() {
+        return from_journal(vault, source, replica, decode);
+    }
+    let state = backup::first_state(source, vault.key().as_ref(), replica)?;
     vault.begin()?;
     // The name only orders the saved states, and all later ones have greater versions than the backup.
-    let written = saved::write(vault, |out| state.save(out).map(|()| state.origin()));
-    written.map(drop).map_err(failed(dir))
+    saved::write(vault, |out| state.save(out).map(|()| state.origin())).map_err(failed(dir))?;
+    Ok(JournalStats::default())
+}
+
+fn from_journal(
+    vault: &Vault,
+    source: &Path,
+    replica: &Replica,
+    decode: Decode,
+) -> Result<JournalStats, StartError> {
+    let refused = |what: &str| StartError::Incomplete {
+        path: source.display().to_string(),
+        what: what.to_owned(),
+    };
+    expect_journal(source)?;
+    let damaged = StateDir::read_only(Vault::open(source, vault.key().as_ref(), &[])?)?;
+    let newest = salvage(&damaged, replica, decode, None)?.newest;
+    let reached = replica.log_position();
+    if reached.version == Version::ZERO {
+        return Err(refused(
+            "nothing can be salvaged, because no intact file has its first transactions; restore a backup instead",
+        ));
+    }
+    let first = new_epoch(replica, reached, newest).map(|first| replica.apply(first));
+    if first != Some(Applied::Accepted) {
+        return Err(refused(
+            "a salvage needs a new epoch, but the replica begins none (`Replica::new_epoch_after`)",
+        ));
+    }
+    vault.begin()?;
+    saved::write(vault, |out| replica.save(out)).map_err(failed(vault.dir()))?;
+    Ok(JournalStats {
+        salvaged: Some(reached.version),
+        lost: Some(newest).filter(|newest| *newest > reached.version),
+        ..JournalStats::default()
+    })
+}
+
+/// Returns the first transaction of a new epoch. Its version also leaps above `newest`, because the lost versions may include a leap.
+fn new_epoch(replica: &Replica, last: LogPosition, newest: Version) -> Option<Proposal> {
+    let first = replica.new_epoch_after(last)?;
+    let id = ProposalId {
+        term: last.term,
+        incarnation: last.incarnation,
+        version: first.version.max(last.version.leap_above(newest)?),
+    };
+    Some(Proposal {
+        id,
+        epoch: first.epoch,
+        payload: first.payload,
+    })
 }

@@ -6,6 +6,7 @@ pub(crate) mod commands;
 pub(crate) mod compaction;
 mod history;
 pub(crate) mod recover;
+pub(crate) mod salvage;
 mod typed;
 mod unapplied;
 mod writer;
@@ -32,6 +33,7 @@ use crate::disk::state_dir::StateDir;
 use crate::disk::vault::Vault;
 use crate::encryption::key::Key;
 use crate::erased::{AnyPayload, Decode, Proposal, Rejected, Replica};
+use crate::journal::bootstrap::bootstrap;
 use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
@@ -71,6 +73,12 @@ pub struct JournalStats {
     pub replayed: u64,
     /// Number of bytes that the start cut off, left by an interrupted write.
     pub torn_bytes: u64,
+    /// The damaged files that the start could do without, each with what is wrong. No transaction is lost, but check the disk.
+    pub damaged_files: Vec<String>,
+    /// The last version that the start has [salvaged](Journal::bootstrap_from) from another directory, if it has.
+    pub salvaged: Option<Version>,
+    /// The last version that this other directory is known to have had, if it could not be salvaged.
+    pub lost: Option<Version>,
     /// The version of the newest saved state; zero if there is none.
     pub saved: Version,
     /// Why the last attempt to save the state failed, if it did. The journal retries later.
@@ -214,22 +222,23 @@ impl AnyJournal {
         if !matches!(*lock(&shared.intake), Intake::New) {
             return Err(StartError::Started);
         }
-        if let Some(backup) = &self.backup {
-            bootstrap::bootstrap(&shared.state_dir, backup, &*replica)?;
-        }
+        let bootstrap = |source| bootstrap(&shared.state_dir, source, &*replica, shared.decode);
+        let bootstrapped = self.backup.as_deref().map(bootstrap).transpose()?;
         let options = &shared.options;
         let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode, None)?;
         *lock(&shared.stats) = JournalStats {
             replayed: found.replayed,
             torn_bytes: found.log.torn_bytes,
+            damaged_files: found.damage.clone(),
             saved: found.saved,
-            ..JournalStats::default()
+            ..bootstrapped.unwrap_or_default()
         };
         shared.history.reset(newest, found.log.files.clone());
 
         // Free disk space first, then allocate some.
         let dir = shared.state_dir.path();
         saved::remove_part(dir).map_err(failed(dir))?;
+        Log::remove(&shared.state_dir, &found.skipped).map_err(failed(dir))?;
         let kept = options.history_entries_kept;
         let kept_bytes = shared
             .drop_log(u64::MAX)

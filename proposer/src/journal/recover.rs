@@ -1,21 +1,29 @@
 //! Restores a replica from the newest saved state and the log.
+//!
+//! It does without a damaged file only if that loses no transaction: a saved state that the log replaces, or a log file that the saved
+//! state replaces. For other damage, see `salvage.rs`.
 
 use std::panic::resume_unwind;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
+use crate::advice::SALVAGE_ADVICE;
 use crate::disk::files::failed;
 use crate::disk::head::{Checkpoint, Head};
 use crate::disk::options::JournalOptions;
 use crate::disk::read::{Fault, LogFiles, Reader};
 use crate::disk::record::{Header, Kind, Record};
 use crate::disk::saved::{self, Restored};
-use crate::disk::scan::LogFile;
+use crate::disk::scan::{LogFile, with_loss};
 use crate::disk::state_dir::StateDir;
+use crate::disk::survey::{finding, survey};
 use crate::erased::{AnyPayload, Decode, Replica};
 use crate::journal::unapplied::{Applying, Unapplied};
 use crate::tail::Tail;
 use crate::{LogPosition, ProposalId, StartError, Term, Version, threads};
+
+pub(super) const OF_A_MEMBER: &str =
+    "a member of a cluster wrote this log, so it cannot be used by a single node";
 
 /// What recovery found.
 pub(crate) struct Recovered {
@@ -28,6 +36,10 @@ pub(crate) struct Recovered {
     pub(crate) replayed: u64,
     /// Size of the entries in the log files that this state does not replace, in bytes.
     pub(crate) unsaved_bytes: u64,
+    /// The log files before the saved state, if one of them is damaged. `log` lacks them.
+    pub(crate) skipped: Vec<LogFile>,
+    /// A line for each damaged file.
+    pub(crate) damage: Vec<String>,
 }
 
 /// Restores the newest saved state, and applies the later entries of the log: all, or those up to the version `last`.
@@ -44,9 +56,9 @@ pub(crate) fn recover(
         let (sender, receiver) = sync_channel::<(LogFiles, Replay)>(1);
         let reading = threads::builder("journal-read").spawn_scoped(scope, move || {
             let (mut log, mut replay) = receiver.recv().ok()?;
-            let read = log.read(state_dir, &mut replay);
+            let read = replay.read(state_dir, &mut log);
             replay.unapplied.end();
-            Some(read.map(|()| (log, replay)))
+            Some(read.map(|skipped| (log, replay, skipped)))
         });
         let reading = reading
             .map_err(threads::not_started)
@@ -60,9 +72,9 @@ pub(crate) fn recover(
         if restored.is_none() && damaged.is_none() && log.are_missing(state_dir) {
             return Err(StartError::Incomplete {
                 path: state_dir.log_path().display().to_string(),
-                what: "this directory was in use, but its log and its saved state are missing. Restore them from a backup, or choose \
-                       another directory to begin with an empty state"
-                    .to_owned(),
+                what: format!(
+                    "this directory was in use, but its log and its saved state are missing. {SALVAGE_ADVICE}"
+                ),
             });
         }
         let (full, groups) = sync_channel(0);
@@ -85,9 +97,17 @@ pub(crate) fn recover(
         };
         let tail = applying.all(position, groups)?;
         let read = reading.join().unwrap_or_else(|panic| resume_unwind(panic));
-        let (log, replay) = read.expect("a result because the thread got the log")?;
+        let (log, replay, skipped) = read.expect("a result because the thread got the log")?;
         let saved = restored.map_or(Version::ZERO, |position| position.version);
-        Ok((check_end(state_dir, log, replay, position, saved)?, tail))
+        let mut found = check_end(state_dir, log, replay, position, saved)?;
+        if !skipped.is_empty() {
+            // With the next file, so that the survey knows where the skipped ones should end.
+            let files = [&skipped[..], &found.log.list()[..1]].concat();
+            let damage = survey(&state_dir.vault, &files, |_, _| Ok(true))?;
+            found.damage.extend(damage);
+            found.skipped = skipped;
+        }
+        Ok((found, tail))
     })
 }
 
@@ -105,20 +125,20 @@ fn check_end(
         index: 0,
     });
     let (reached, is_whole) = (checkpoint.accepted.version, !replay.is_done());
-    if let Some((version, error)) = replay.damaged
-        && is_whole
-        && reached < version
-    {
-        return Err(error);
+    let mut damage = Vec::new();
+    if let Some((version, error)) = replay.damaged {
+        if is_whole && reached < version {
+            return Err(error);
+        }
+        let path = saved::path(state_dir.path(), version);
+        damage.push(finding(&path, "it is damaged"));
     }
     if reached < position.version {
         return Err(StartError::Incomplete {
             path: state_dir.log_path().display().to_string(),
             what: format!(
-                "the log ends at version {reached}, but version {} was saved here: the end of the log is missing. Keep the directory, and \
-                 restore a backup beside it. If you have none, move the log files and the file `log-end` elsewhere to continue from the saved \
-                 state; this loses all versions after {}",
-                position.version, position.version
+                "the log ends at version {reached}, but version {} was saved here: the end of the log is missing. {SALVAGE_ADVICE}",
+                position.version
             ),
         });
     }
@@ -139,6 +159,8 @@ fn check_end(
         saved,
         replayed: replay.replayed,
         unsaved_bytes: replay.unsaved_bytes,
+        skipped: Vec::new(),
+        damage,
     })
 }
 
@@ -156,6 +178,28 @@ struct Replay {
     format: u32,
     replayed: u64,
     unsaved_bytes: u64,
+}
+
+impl Replay {
+    /// Reads the log. If it is damaged before the saved state, reads it without those files, and returns them.
+    fn read(
+        &mut self,
+        state_dir: &StateDir,
+        log: &mut LogFiles,
+    ) -> Result<Vec<LogFile>, StartError> {
+        let (mut read, mut skipped) = (log.read(state_dir, self), Vec::new());
+        if self.replayed == 0 && read.as_ref().is_err_and(StartError::is_damage) {
+            skipped = log.skip_saved(state_dir, |head| {
+                head.accepted.version <= self.applied.version
+            });
+        }
+        if !skipped.is_empty() {
+            self.checkpoint = None;
+            read = log.read(state_dir, self);
+        }
+        read.map_err(|error| with_loss(error, self.applied.version))?;
+        Ok(skipped)
+    }
 }
 
 impl Reader for Replay {
@@ -178,13 +222,8 @@ impl Reader for Replay {
             Some(position) if position != head => {
                 return Err(Fault::Missing(format!(
                     "this file follows version {} (term {}), but the file before it ends at version {} (term {}): a log file is \
-                     missing. Restore that file, or a whole backup beside this directory. If you have none, move this file, \
-                     the later ones and the file `log-end` elsewhere; this loses all versions after {}",
-                    head.accepted.version,
-                    head.led,
-                    position.accepted.version,
-                    position.led,
-                    position.accepted.version
+                     missing. {SALVAGE_ADVICE}",
+                    head.accepted.version, head.led, position.accepted.version, position.led
                 )));
             }
             None if head.accepted.version > applied => {
@@ -194,7 +233,7 @@ impl Reader for Replay {
                 }
                 return Err(Fault::Missing(format!(
                     "the log begins after version {}, but the newest intact saved state has version {applied}: a saved state \
-                     or a log file is missing. Restore that file, or a whole backup beside this directory",
+                     or a log file is missing. {SALVAGE_ADVICE}",
                     head.accepted.version
                 )));
             }
@@ -222,9 +261,7 @@ impl Reader for Replay {
             // Left by an unfinished conversion to a cluster. Only its vote makes this node a member.
             Kind::Cluster | Kind::Purge if checkpoint.led > Term::ZERO => return Ok(()),
             _ => {
-                let what =
-                    "a member of a cluster wrote this log, so it cannot be used by a single node";
-                return Err(Fault::Rejected(what.to_owned()));
+                return Err(Fault::Rejected(OF_A_MEMBER.to_owned()));
             }
         }
         let id = ProposalId {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use crate::disk::file_error::system_error;
+use crate::disk::state_dir::expect_journal;
 use crate::disk::vault::Vault;
 use crate::encryption::key::Key;
 use crate::erased::{self, PayloadType};
@@ -57,6 +58,32 @@ impl<T: Payload> Journal<T> {
         Self::in_vault(Vault::open(dir.as_ref(), Some(key), &[])?, options)
     }
 
+    /// Like [`open`](Self::open), but creates nothing. Use it for every start but the first: with a wrong path, or without its volume, the
+    /// journal would otherwise begin empty.
+    ///
+    /// # Errors
+    /// Also [`StartError::Incomplete`] if no journal has started in the directory.
+    pub fn open_existing(
+        dir: impl AsRef<Path>,
+        options: JournalOptions,
+    ) -> Result<Self, StartError> {
+        expect_journal(dir.as_ref())?;
+        Self::open(dir, options)
+    }
+
+    /// Like [`open_encrypted`](Self::open_encrypted), but creates nothing.
+    ///
+    /// # Errors
+    /// Also like [`open_existing`](Self::open_existing).
+    pub fn open_existing_encrypted(
+        dir: impl AsRef<Path>,
+        options: JournalOptions,
+        key: &Key,
+    ) -> Result<Self, StartError> {
+        expect_journal(dir.as_ref())?;
+        Self::open_encrypted(dir, options, key)
+    }
+
     #[doc(hidden)]
     pub fn in_vault(vault: Arc<Vault>, options: JournalOptions) -> Result<Self, StartError> {
         let journal = AnyJournal::in_vault(vault, options, PayloadType::of::<T>().decode)?;
@@ -69,6 +96,11 @@ impl<T: Payload> Journal<T> {
     /// leaps. An encrypted backup must have the key of this journal.
     ///
     /// The start reads the file. It fails if the file is unusable, or if the directory has a state. So use this for one start only.
+    ///
+    /// # Salvaging a damaged journal
+    /// `backup` may also be the directory of a stopped journal, which stays unchanged. The new journal then gets every transaction up to
+    /// the first one that cannot be rebuilt. If that directory has a backup under the name `backup`, the log before the backup is not
+    /// needed. [`JournalStats::salvaged`] and [`JournalStats::lost`] have the result.
     #[must_use]
     pub fn bootstrap_from(mut self, backup: impl AsRef<Path>) -> Self {
         self.0.backup = Some(backup.as_ref().to_owned());

@@ -46,6 +46,7 @@ use crate::disk::state_dir::StateDir;
 use crate::sync::lock;
 use crate::{JournalOptions, StartError};
 
+pub use crate::advice::SALVAGE_ADVICE;
 pub use crate::disk::budget::DiskBudget;
 pub use crate::disk::durable::{create_dir, write_file};
 pub use crate::disk::file_error::{FileResult, Operation, is_out_of_descriptors, system_error};
@@ -358,9 +359,7 @@ impl RaftLog {
     /// Returns the ID of the cluster, if the node belongs to one.
     #[must_use]
     pub fn cluster(&self) -> Option<u64> {
-        let state = lock(&self.core.state);
-        let id = state.notes.get(Kind::Cluster)?.first_chunk()?;
-        Some(u64::from_le_bytes(*id))
+        lock(&self.core.state).cluster()
     }
 
     /// Saves how far the log is known to be committed; opaque to the log. It is durable before any later write.

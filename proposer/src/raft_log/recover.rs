@@ -2,6 +2,7 @@
 
 use super::damage::{ADVICE, damaged};
 use super::state::{Place, Places, State, Written};
+use crate::advice::SALVAGE_ADVICE;
 use crate::disk::files::failed;
 use crate::disk::head::{Boundary, Checkpoint, FORMAT, Head};
 use crate::disk::notes::Notes;
@@ -33,8 +34,8 @@ pub(super) fn recover(
     let path = state_dir.log_path().display().to_string();
     let has_state = saved::newest_bytes(state_dir.path()).map_err(failed(state_dir.path()))? > 0;
     if has_state && files.last().is_none() {
-        let what = "a single node saved its state here, but its log is missing. Keep the directory, and restore a backup beside it. \
-                    If you have none, start a single node with it once to continue from the saved state".to_owned();
+        let what =
+            format!("a single node saved its state here, but its log is missing. {SALVAGE_ADVICE}");
         return Err(StartError::Incomplete { path, what });
     }
     if files.are_missing(state_dir) {
@@ -77,17 +78,24 @@ pub(super) fn recover(
     })
 }
 
-/// Finds the entries and notes before the first error of a log.
-pub(super) fn salvage(state_dir: &StateDir) -> State {
+/// Finds the entries and notes before the first error of a log, and says whether that is all of it. Skips the files that end before the
+/// entry `needed`.
+pub(super) fn salvage(state_dir: &StateDir, needed: Option<u64>) -> (State, bool) {
     let mut index = Index::default();
-    _ = LogFiles::find(state_dir).and_then(|mut files| files.read(state_dir, &mut index));
+    let is_whole = LogFiles::find(state_dir).is_ok_and(|mut files| {
+        files.skip_saved(state_dir, |head| Some(head.index) <= needed);
+        files.read(state_dir, &mut index).is_ok() && files.missing_end(state_dir).is_none()
+    });
     let end = index.position.unwrap_or_default().boundary();
     // A missing first file leaves entries without a place.
     index.purged.next = index
         .purged
         .next
         .max(index.places.first().map_or(end.next, |(first, _)| first));
-    State::new(index.purged, end, index.places, index.notes, 0)
+    (
+        State::new(index.purged, end, index.places, index.notes, 0),
+        is_whole,
+    )
 }
 
 #[derive(Default)]

@@ -155,6 +155,11 @@ pub(super) struct State {
 }
 
 impl State {
+    pub(super) fn cluster(&self) -> Option<u64> {
+        let id = self.notes.get(Kind::Cluster)?.first_chunk()?;
+        Some(u64::from_le_bytes(*id))
+    }
+
     pub(super) fn new(
         purged: Boundary,
         end: Boundary,

@@ -8,12 +8,17 @@ use std::{fmt, io};
 use super::recover::{recover, salvage};
 use super::state::State;
 use super::{SharedEntry, advise, read};
+use crate::disk::files::failed;
+use crate::disk::log_end::LogEnd;
+use crate::disk::read::LogFiles;
 use crate::disk::record::Kind;
+use crate::disk::saved;
 use crate::disk::state_dir::{StateDir, has_log};
+use crate::disk::survey::{finding, survey};
 use crate::disk::vault::Vault;
 use crate::erased::{Decode, Replica};
 use crate::sync::lock;
-use crate::{JournalOptions, Key, StartError, Version, journal};
+use crate::{JournalOptions, Key, RestoreError, StartError, Version, journal};
 
 /// A directory in which no log can start while this value lives.
 #[derive(Debug)]
@@ -37,7 +42,7 @@ impl StoppedDir {
     pub fn open(dir: &Path, key: Option<&Key>) -> Result<Self, StartError> {
         let Some(dir) = [dir.to_owned(), dir.join("log")]
             .into_iter()
-            .find(|dir| has_log(dir))
+            .find(|dir| has_log(dir) || saved::list(dir).is_ok_and(|states| !states.is_empty()))
         else {
             let what = "it has no log that this user can read; name the directory of a journal or a member, or a backup".to_owned();
             return Err(StartError::Incomplete {
@@ -69,26 +74,81 @@ impl StoppedDir {
         Ok(found.saved)
     }
 
+    /// Like [`replay_journal`](Self::replay_journal), but goes on after damage, and stops before the first transaction that it cannot
+    /// rebuild.
+    ///
+    /// # Errors
+    /// If a file cannot be read, or the replica rejects its content.
+    pub fn salvage_journal(
+        &self,
+        replica: &Replica,
+        decode: Decode,
+        last: Option<Version>,
+    ) -> Result<Version, StartError> {
+        Ok(journal::salvage::salvage(&self.0, replica, decode, last)?.first)
+    }
+
     /// Verifies the log, and finds its entries.
     #[must_use]
     pub fn log(&self) -> StoppedLog<'_> {
         let (state, error) = match recover(&self.0, 0) {
             Ok(found) => (found.state, None),
-            Err(error) => (salvage(&self.0), Some(advise(error))),
+            Err(error) => (salvage(&self.0, None).0, Some(advise(error))),
         };
-        StoppedLog {
-            dir: &self.0,
+        StoppedLog::new(&self.0, state, error)
+    }
+
+    /// Lists the files that are damaged, also those that a start does not need. `verify` checks the saved state of a journal.
+    ///
+    /// # Errors
+    /// If a file cannot be read.
+    pub fn damaged_files(
+        &self,
+        verify: fn(&mut dyn io::Read) -> Result<(), RestoreError>,
+    ) -> Result<Vec<String>, StartError> {
+        let (vault, dir) = (self.vault(), self.0.path());
+        let mut findings = survey(vault, &LogFiles::find(&self.0)?.list(), |_, _| Ok(true))?;
+        for (_, path) in saved::list(dir).map_err(failed(dir))? {
+            findings.extend(match saved::read(vault, &path, verify) {
+                Ok(()) => None,
+                Err(RestoreError::Io(error)) => Some(finding(&path, error)),
+                Err(error) => Some(finding(&path, error)),
+            });
+        }
+        let end = LogEnd::damaged_file(&self.0);
+        findings.extend(end.map(|path| finding(&path, "it is damaged")));
+        Ok(findings)
+    }
+}
+
+impl<'a> StoppedLog<'a> {
+    fn new(dir: &'a StateDir, state: State, error: Option<StartError>) -> Self {
+        Self {
+            dir,
             entries: state.purged.next..state.end.next,
             state: Mutex::new(state),
             error,
         }
     }
-}
 
-impl StoppedLog<'_> {
+    /// After an error, reads the log again, without the files that a saved state replaces. That state ends before the entry `next`.
+    #[must_use]
+    pub fn after_state(self, next: u64) -> Self {
+        if !self.error.as_ref().is_some_and(StartError::is_damage) {
+            return self;
+        }
+        let (state, is_whole) = salvage(self.dir, Some(next));
+        Self::new(self.dir, state, self.error.filter(|_| !is_whole))
+    }
+
     /// Whether a member has voted here. A journal never does.
     pub fn has_vote(&self) -> bool {
         lock(&self.state).notes.get(Kind::Vote).is_some()
+    }
+
+    /// Like [`RaftLog::cluster`](super::RaftLog::cluster).
+    pub fn cluster(&self) -> Option<u64> {
+        lock(&self.state).cluster()
     }
 
     /// Like [`RaftLog::committed`](super::RaftLog::committed).

@@ -4,13 +4,17 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Instant;
 
 use crate::common::{
     PATIENCE, RECORD, commit, copy, forget_end, log_files, payloads, saved_states, seed, start,
 };
+use proposer::log::SALVAGE_ADVICE;
 use proposer::testing::{Blob, Recorder};
-use proposer::{Journal, JournalOptions, Proposer, Release, Replica, Stamp, StartError, Version};
+use proposer::{
+    HistoryError, Journal, JournalOptions, Proposer, Release, Replica, Stamp, StartError, Version,
+};
 
 const ENTRIES: u64 = 60;
 
@@ -101,9 +105,7 @@ fn assert_damaged(error: &StartError, file: &Path, at: u64, intact: u64) {
     assert_eq!((Path::new(path), *offset), (file, at));
     assert_eq!(*last, Version::new(intact), "{error}");
     assert!(lost.is_none_or(|lost| lost > *last), "{error}");
-    // Cutting a file to nothing would lose all of it.
-    let advice = format!("then cut this file to {offset} bytes");
-    assert_eq!(error.to_string().contains(&advice), at > 0, "{error}");
+    assert!(error.to_string().ends_with(SALVAGE_ADVICE), "{error}");
 }
 
 #[test]
@@ -171,7 +173,7 @@ fn every_flipped_bit_in_the_last_records_is_detected() {
                 _ => &["version 60", "everything after version 59"],
             };
             let error = error.to_string();
-            let is_said = |lost: &&str| error.ends_with(&format!("this loses {lost}"));
+            let is_said = |lost: &&str| error.contains(&format!("; {lost} may be lost"));
             assert!(lost.iter().any(is_said), "{error}");
         }
     }
@@ -304,7 +306,7 @@ fn a_torn_end_before_the_last_file_is_damage() {
     // The first record of each file but the first is an entry; the first one begins with a leadership.
     assert_damaged(&error, first, whole.len() as u64 - RECORD, 23);
     assert!(
-        error.to_string().ends_with("this loses versions 24 to 60"),
+        error.to_string().contains("versions 24 to 60 may be lost"),
         "{error}"
     );
     fs::write(first, b"").unwrap();
@@ -324,7 +326,7 @@ fn a_missing_file_is_detected() {
         };
         assert_eq!(Path::new(path), files[missing + 1]);
         assert!(what.contains("a log file is missing"), "{what}");
-        assert!(!what.contains("cut"), "{what}");
+        assert!(what.ends_with(SALVAGE_ADVICE), "{what}");
     }
 }
 
@@ -463,8 +465,7 @@ fn a_log_must_reach_its_saved_state_unless_it_has_no_files() {
     fs::write(&last, &whole[..left]).unwrap();
     let error = refused(dir).to_string();
     assert!(error.contains("the log ends at version 59"), "{error}");
-    let advice = "move the log files and the file `log-end` elsewhere to continue from the saved state; this loses all versions after 60";
-    assert!(error.contains(advice), "{error}");
+    assert!(error.ends_with(SALVAGE_ADVICE), "{error}");
 
     fs::remove_dir_all(dir.join("log")).unwrap();
     let (journal, recorder) = start(dir, &options()).unwrap();
@@ -473,4 +474,63 @@ fn a_log_must_reach_its_saved_state_unless_it_has_no_files() {
     drop(journal);
     let (_journal, recorder) = start(dir, &options()).unwrap();
     assert_eq!(recorder.payloads(), payloads(0..ENTRIES + 30));
+}
+
+/// The journal did not start, although the saved state had everything in that file.
+#[test]
+fn a_start_does_without_damaged_files_before_the_saved_state_and_says_so() {
+    let (dir, mut options) = (tempfile::tempdir().unwrap(), options());
+    options.history_entries_kept = ENTRIES;
+    let (journal, recorder) = start(dir.path(), &options).unwrap();
+    commit(&journal, &recorder, 0..ENTRIES);
+    journal.compact_now().unwrap();
+    commit(&journal, &recorder, ENTRIES..ENTRIES + 3);
+    drop(journal);
+    let files = log_files(dir.path());
+    fs::write(&files[0], "damaged").unwrap();
+    fs::remove_file(&files[2]).unwrap();
+
+    let (journal, recorder) = start(dir.path(), &options).unwrap();
+    assert_eq!(recorder.payloads(), payloads(0..ENTRIES + 3));
+    let [damaged, missing] = &journal.stats().damaged_files[..] else {
+        panic!("{:?}", journal.stats())
+    };
+    assert!(damaged.starts_with(files[0].to_str().unwrap()), "{damaged}");
+    assert_eq!(*missing, format!("{}: it is missing", files[2].display()));
+    let history = journal.changes_between(Version::new(30), Version::new(ENTRIES + 3));
+    assert!(matches!(history, Err(HistoryError::Compacted { .. })));
+    drop(journal);
+    assert_eq!(log_files(dir.path()), files[3..]);
+}
+
+#[test]
+fn a_salvage_needs_a_replica_that_begins_a_new_epoch() {
+    let (image, new) = (Image::new(), tempfile::tempdir().unwrap());
+    let journal = Journal::<Blob>::open(&new, options()).unwrap();
+    let started = journal
+        .bootstrap_from(image.lay())
+        .start(Arc::new(Recorder::new()));
+    let error = started.unwrap_err().to_string();
+    assert!(error.contains("`Replica::new_epoch_after`"), "{error}");
+    assert!(saved_states(new.path()).is_empty());
+}
+
+/// A journal on a volume that was not mounted began empty.
+#[test]
+fn only_a_journal_that_has_started_exists() {
+    let (base, key) = (tempfile::tempdir().unwrap(), [7; 32].into());
+    for dir in [base.path(), &base.path().join("missing")] {
+        for opened in [
+            Journal::<Blob>::open_existing(dir, options()),
+            Journal::open_existing_encrypted(dir, options(), &key),
+        ] {
+            let error = opened.unwrap_err().to_string();
+            assert!(error.contains("that its volume is mounted"), "{error}");
+        }
+    }
+    assert_eq!(base.path().read_dir().unwrap().count(), 0);
+    drop(Journal::<Blob>::open(&base, options()).unwrap());
+    Journal::<Blob>::open_existing(&base, options()).unwrap_err();
+    drop(start(base.path(), &options()).unwrap());
+    Journal::<Blob>::open_existing(&base, options()).unwrap();
 }

@@ -173,7 +173,7 @@ fn a_damaged_saved_state_gets_advice() {
     let error =
         Store::<Runner>::new(Journal::open(&dir, JournalOptions::default()).unwrap()).unwrap_err();
     assert!(
-        error.to_string().ends_with("restore a backup beside it"),
+        error.to_string().ends_with(proposer::log::SALVAGE_ADVICE),
         "{error}"
     );
 }

@@ -55,6 +55,7 @@ pub fn replay_stopped(
             .nodes()
             .count();
         next = saved.last_index() + 1;
+        log = log.after_state(next);
     }
     let first = replay.accepted.version;
     let left_out = if log.entries.start > next {

@@ -27,6 +27,7 @@ mod cluster_tests;
 #[cfg(test)]
 mod simulation;
 
+pub use base::cluster_id::{ClusterId, ParseClusterIdError};
 pub use base::leadership::Leadership;
 pub use base::options::RaftOptions;
 pub use base::request::Request;

@@ -204,7 +204,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     }
 
     /// Like [`restart`](Self::restart), but `build` finishes the builder, for example with
-    /// [`force_new_cluster`](RaftBuilder::force_new_cluster). It may replace the transport or the storage.
+    /// [`force_new_cluster_from`](RaftBuilder::force_new_cluster_from). It may replace the transport or the storage.
     ///
     /// # Errors
     /// If the member does not start.

@@ -244,7 +244,7 @@ impl Member {
 }
 
 /// Whether more than half of each set of voters counts.
-fn is_majority(members: &Membership, counts: impl Fn(&u64) -> bool) -> bool {
+pub(super) fn is_majority(members: &Membership, counts: impl Fn(&u64) -> bool) -> bool {
     let has_majority = |voters: &BTreeSet<u64>| {
         let counted = voters.iter().filter(|id| counts(id)).count();
         2 * counted > voters.len()

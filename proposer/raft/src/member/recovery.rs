@@ -5,6 +5,9 @@
 //! lost members that come back are refused.
 //!
 //! A transaction that begins a new epoch precedes that entry. So no crash can leave a member that continues alone in the old epoch.
+//!
+//! The ID changes twice. Before the entries, it changes to one that [stands for the old cluster](ClusterId::while_ending): the lost members
+//! are already refused, and after a crash, the same setting forces again. The new ID comes last, and makes that setting ineffective.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,9 +18,12 @@ use proposer::erased::{Proposal, Replica};
 use proposer::log::EntryKind;
 use proposer::{Incarnation, LogPosition, ProposalId, Term};
 
+use crate::base::cluster_id::ClusterId;
 use crate::base::codec::{Decoder, Encode, EncodedPayload, decode_content};
 use crate::base::types::{Entry, EntryContent, Group, LogId, Membership, Vote};
 use crate::member::protocol::dialer::Dialer;
+use crate::member::protocol::roll_call::roll_call;
+use crate::member::reads::is_majority;
 use crate::member::term_leap::FORCED_LEAP;
 use crate::storage::Storage;
 use crate::storage::log_store::encode;
@@ -27,7 +33,9 @@ use crate::storage::state_machine::meta;
 /// Encoded size of the entries to read at once.
 const READ_BYTES: usize = 4 << 20;
 
-/// Removes all members but this one. Does nothing if there are no others. The replica must have the newest saved state.
+/// Removes all members but this one. The replica must have the newest saved state.
+///
+/// A cluster without other members ends only if it is `named`. Otherwise that name would force it later, when it has grown.
 ///
 /// # Errors
 /// If the log does not list this member, or the cluster still has a quorum.
@@ -35,6 +43,7 @@ pub(crate) async fn remove_others(
     storage: &Storage,
     dialer: &Dialer,
     replica: &Replica,
+    named: Option<ClusterId>,
 ) -> io::Result<()> {
     let id = dialer.id;
     let (log, (members, position)) = (&storage.log, read_to_end(storage, replica.log_position())?);
@@ -44,11 +53,17 @@ pub(crate) async fn remove_others(
             "the log does not list member {id}; check the directory"
         )));
     };
-    if members.nodes().count() == 1 {
+    let others = members.nodes().filter(|(other, _)| **other != id);
+    let others: Vec<_> = others
+        .map(|(id, at)| format!("member {id} at {at}"))
+        .collect();
+    if !others.is_empty() {
+        refuse_with_quorum(members, dialer).await?;
+    } else if named.is_none() {
         return Ok(());
     }
-    refuse_with_quorum(members, dialer).await?;
-    storage.begin_cluster()?;
+    let old = named.or(storage.cluster_id()).unwrap_or(ClusterId(0));
+    log.save_cluster(old.while_ending().0)?;
     let vote = log.vote().map(|vote| Decoder(&vote).vote()).transpose()?;
     let voted = vote.map_or(0, |vote| vote.leader_id.term);
     let term = voted.max(last.term.get()) + FORCED_LEAP;
@@ -81,29 +96,47 @@ pub(crate) async fn remove_others(
         let log_id = LogId::new_term_index(term, index);
         encode(&Entry { log_id, payload })
     });
-    log.append_and_flush(entries.collect(), Box::new(drop))
+    log.append_and_flush(entries.collect(), Box::new(drop))?;
+    storage.begin_cluster()?;
+    let removed = if others.is_empty() {
+        "It had no other members".to_owned()
+    } else {
+        format!(
+            "Removed: {}. Never start those with their directories again",
+            others.join(", ")
+        )
+    };
+    tracing::warn!(
+        "member {id} has ended cluster {old}, and is the only member of a new one. {removed}"
+    );
+    Ok(())
 }
 
-/// Fails if a majority of the voters answers, this member included.
+/// Fails if a majority of the voters may still run, this member included.
 async fn refuse_with_quorum(members: &Membership, dialer: &Dialer) -> io::Result<()> {
     let voters: BTreeSet<_> = members.voter_ids().collect();
     let others = members
         .nodes()
         .filter(|(other, _)| **other != dialer.id && voters.contains(other));
-    let asked = others.map(async |(other, address)| {
-        let may_run = dialer.may_run(*other, address).await;
-        may_run.then_some(&**address)
-    });
-    let answering: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
-    let left = answering.len() + usize::from(voters.contains(&dialer.id));
-    if left > voters.len() / 2 {
-        return Err(io::Error::other(format!(
-            "the cluster still has a quorum, so nothing was changed: {left} of {} members can continue, because these answer: {}",
-            voters.len(),
-            answering.join(", ")
-        )));
+    let asked = others
+        .map(async |(other, address)| (*other, address, roll_call(dialer, *other, address).await));
+    let answers = join_all(asked).await;
+    let running = answers.iter().filter(|(.., presence)| presence.may_run());
+    let mut left: BTreeSet<_> = running.map(|(other, ..)| *other).collect();
+    left.extend(voters.get(&dialer.id));
+    if !is_majority(members, |voter| left.contains(voter)) {
+        return Ok(());
     }
-    Ok(())
+    let answers = answers
+        .iter()
+        .map(|(other, address, presence)| format!("; member {other} at {address} {presence}"));
+    Err(io::Error::other(format!(
+        "the cluster still has a quorum, so nothing was changed: {} of {} members can continue, including this one{}. Start this member \
+         as usual. If what answers is no working member, stop it, and force again",
+        left.len(),
+        voters.len(),
+        answers.collect::<String>()
+    )))
 }
 
 /// Returns the members and the replica's position after the last log entry. `position` is that of the saved state.

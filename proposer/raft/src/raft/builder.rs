@@ -10,6 +10,7 @@ use std::{fmt, io};
 use proposer::log::{failed, has_log};
 use proposer::{Key, MemberId, Payload, StartError};
 
+use crate::base::cluster_id::ClusterId;
 use crate::base::options::RaftOptions;
 use crate::member::founding::warn_without_journal;
 use crate::member::thread::Begin;
@@ -38,7 +39,7 @@ use crate::transport::tls::{Identity, Tls};
 /// | encrypt the directory | also [`key`](Self::key) |
 /// | run in a container or behind NAT | also [`listen`](Self::listen) |
 /// | grow a cluster whose members are not known in advance | [`bootstrap`](Self::bootstrap) on the first member and [`join`](Self::join) on the others, in place of `open` |
-/// | go on after a majority is lost for good | [`force_new_cluster`](Self::force_new_cluster) in place of `open` |
+/// | go on after a majority is lost for good | also [`force_new_cluster_from`](Self::force_new_cluster_from) |
 #[must_use = "call `open` to get the member"]
 pub struct RaftBuilder<T> {
     pub(crate) settings: Settings,
@@ -58,6 +59,8 @@ pub(crate) struct Settings {
     takes_over: bool,
     /// The member that must have the journal.
     founder: Option<MemberId>,
+    /// The member that continues alone, and the cluster that it ends.
+    force: Option<(MemberId, ClusterId)>,
     listen: Option<String>,
 }
 
@@ -80,6 +83,7 @@ impl<T: Payload> Raft<T> {
                 backup_key: None,
                 takes_over: false,
                 founder: None,
+                force: None,
                 listen: None,
             },
             payload: PhantomData,
@@ -181,6 +185,30 @@ impl<T: Payload> RaftBuilder<T> {
         self.settings.backup_key = Some(key.clone());
         self
     }
+
+    /// Ends the cluster `ended`, and lets `survivor` continue as the only member of a new one. Use it after a majority was lost for good,
+    /// because the remaining members can no longer commit. If several remain, choose the one with the newest log.
+    ///
+    /// A member logs the ID of its cluster at each start, and [`Raft::cluster_id`] returns it. All members may have this setting, and it
+    /// may stay:
+    ///
+    /// | the storage belongs to | the start |
+    /// |---|---|
+    /// | `survivor` in the cluster `ended` | forces the new cluster, and logs the members that it removes. After a crash, repeat it |
+    /// | another member of `ended` | fails, so that the lost members cannot continue the old cluster |
+    /// | another cluster, such as the new one, or none | is an ordinary one. The survivor logs that it has forced nothing |
+    ///
+    /// The survivor keeps all transactions in its log. Those that only lost members had are gone, even if they were acknowledged. So the
+    /// start begins a new epoch with an empty transaction, whose version leaps. No watch resumes from before it.
+    ///
+    /// The start fails, and changes nothing, if a majority still runs. Members that are empty or cannot be reached do not count.
+    ///
+    /// Never start the lost members with their storage and without this setting. The survivor ignores them, but together they may still
+    /// have a quorum.
+    pub const fn force_new_cluster_from(mut self, survivor: MemberId, ended: ClusterId) -> Self {
+        self.settings.force = Some((survivor, ended));
+        self
+    }
 }
 
 /// # Further settings
@@ -248,22 +276,26 @@ impl<T: Payload> RaftBuilder<T> {
         self.build(Begin::Join)
     }
 
-    /// Returns a member that continues as the only one of its cluster. Use it after a majority was lost for good, because the remaining
-    /// members can no longer commit. If several remain, choose the one with the newest log.
-    ///
-    /// The member keeps all transactions in its log. Those that only lost members had are gone, even if they were acknowledged. So the start
-    /// begins a new epoch with an empty transaction, whose version leaps. No watch resumes from before it.
-    ///
-    /// Never start the lost members again with their storage. This member ignores them, but together they may still have a quorum, and
-    /// continue the old cluster.
+    /// Like [`force_new_cluster_from`](Self::force_new_cluster_from), but forces at every start at which no majority answers. If the call
+    /// stays in the program, a later restart of all members splits the cluster.
     ///
     /// The start changes nothing if the cluster has no other members. It fails if the storage is empty, or the cluster still has a quorum.
     ///
     /// # Errors
     /// Like [`open`](Self::open), and if a backup is given.
+    #[cfg_attr(not(show_deprecated), doc(hidden))]
+    #[deprecated(
+        since = "0.2.11",
+        note = "it splits the cluster if it stays set; use `force_new_cluster_from(survivor, cluster)` and then `open`"
+    )]
     pub fn force_new_cluster(self) -> Result<Raft<T>, StartError> {
         self.settings.refuse_backup()?;
-        self.build(Begin::Alone)
+        if self.settings.force.is_some() {
+            return Err(invalid(
+                "`force_new_cluster_from` needs `open` in place of `force_new_cluster`",
+            ));
+        }
+        self.build(Begin::Alone(None))
     }
 }
 
@@ -272,6 +304,7 @@ impl<T: Payload> RaftBuilder<T> {
         let settings = self.settings;
         let (transport, storage) = settings.open()?;
         settings.check_founder(&storage, begin)?;
+        let begin = settings.forced(&storage)?.unwrap_or(begin);
         let begins_empty =
             begin == Begin::Bootstrap && storage.is_empty() && settings.backup.is_none();
         if begins_empty && settings.takes_over {
@@ -364,6 +397,34 @@ impl Settings {
             )));
         }
         Ok(())
+    }
+
+    /// Returns how the member begins if `force_new_cluster_from` applies to its storage.
+    fn forced(&self, storage: &Storage) -> Result<Option<Begin>, StartError> {
+        let Some((survivor, ended)) = self.force else {
+            return Ok(None);
+        };
+        let own = storage.cluster_id();
+        let is_ended = own == Some(ended) || own == Some(ended.while_ending());
+        match (is_ended, survivor == self.id) {
+            (true, true) => return Ok(Some(Begin::Alone(Some(ended)))),
+            (true, false) => {
+                let what = format!(
+                    "it belongs to cluster {ended}, which `force_new_cluster_from` ends with member {survivor} as the survivor. Keep the \
+                     directory, and add a member with a new ID and an empty one. If nothing was forced, and the cluster is to go on, \
+                     remove that setting"
+                );
+                let path = storage.name.clone();
+                return Err(StartError::Incompatible { path, what });
+            }
+            (false, true) => tracing::warn!(
+                "nothing is forced, because member {survivor} belongs to {}, not to cluster {ended}. Remove the setting if the new \
+                 cluster was forced before, and correct it otherwise",
+                own.map_or_else(|| "no cluster".to_owned(), |own| format!("cluster {own}"))
+            ),
+            (false, false) => {}
+        }
+        Ok(None)
     }
 
     /// Returns the transport and the storage. Checks all settings before it creates a file.

@@ -106,12 +106,12 @@ impl<T: Payload> Raft<T> {
         Self::new(id, Arc::new(transport), storage, options, Begin::Join, None)
     }
 
-    /// Returns a member that continues alone: see [`RaftBuilder::force_new_cluster`](crate::RaftBuilder::force_new_cluster).
+    /// Returns a member that continues alone: see [`RaftBuilder::force_new_cluster_from`](crate::RaftBuilder::force_new_cluster_from).
     #[must_use]
     #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(
         since = "0.2.3",
-        note = "use `Raft::builder(id).transport(transport).storage(storage).options(options).force_new_cluster()`"
+        note = "use `Raft::builder(id).transport(transport).storage(storage).options(options).force_new_cluster_from(id, cluster).join()`"
     )]
     pub fn force_new_cluster(
         id: MemberId,
@@ -124,7 +124,7 @@ impl<T: Payload> Raft<T> {
             Arc::new(transport),
             storage,
             options,
-            Begin::Alone,
+            Begin::Alone(None),
             None,
         )
     }

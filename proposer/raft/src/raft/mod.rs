@@ -23,6 +23,7 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::sync::{oneshot, watch};
 
+use crate::base::cluster_id::ClusterId;
 use crate::base::leadership::Leadership;
 use crate::base::member_change::MemberChange;
 use crate::base::options::RaftOptions;
@@ -119,6 +120,19 @@ impl<T: Payload> Raft<T> {
     #[must_use]
     pub fn members(&self) -> Vec<MemberStatus> {
         self.ask(Member::status).unwrap_or_default()
+    }
+
+    /// Returns the ID of this member's cluster. It needs no quorum, and works before the start, too. `None` if the member belongs to no
+    /// cluster yet, or has stopped.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<ClusterId> {
+        let unstarted = lock(&self.setup)
+            .as_ref()
+            .and_then(|setup| setup.storage.cluster_id());
+        unstarted.or_else(|| {
+            self.ask(|member| member.dialer.log.cluster())?
+                .map(ClusterId)
+        })
     }
 
     /// Replaces a member, whether it runs or not, by a new one with a vote. The new member may have the address of the old one.

@@ -224,6 +224,11 @@ impl Peers {
     }
 }
 
+/// Appends a report that has nothing but the address of its sender.
+pub(crate) fn write_blank_report(address: &str, out: &mut Vec<u8>) {
+    Peers::new(0, Duration::ZERO, Arc::default(), Arc::default()).write_report(address, out);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -30,7 +30,8 @@
 //! In every third seed, each start of a member has another election timeout.
 //!
 //! `world/leadership.rs` has a simulation of its own, with the rules for stalling disks, handovers, leases and reads. A third one
-//! founds a cluster from a backup while the power fails.
+//! founds a cluster from a backup while the power fails. A fourth forces a new cluster, and restarts it with the settings for a bootstrap,
+//! a backup, a takeover and the force left in place.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.
 
@@ -100,6 +101,14 @@ fn founding_from_a_backup_survives_power_failures() {
     let command = "cargo test --workspace --lib simulation::founding";
     for_each_seed(command, SEEDS, |seed| {
         run(seed, World::found_from_backup);
+    });
+}
+
+#[test]
+fn a_one_time_setting_may_stay() {
+    let command = "cargo test --workspace --lib simulation::a_one_time";
+    for_each_seed(command, 2, |seed| {
+        run(seed, World::keep_one_time_settings);
     });
 }
 

@@ -30,7 +30,7 @@ use crate::simulation::leaders::Leaders;
 use crate::simulation::network::{self, Links};
 use crate::simulation::power::Power;
 use crate::storage::saved_states::SavedStates;
-use crate::{InProcess, MemberId, Raft, RaftOptions, Storage};
+use crate::{ClusterId, InProcess, MemberId, Raft, RaftOptions, Storage};
 
 /// The time of day, as the time since 1970.
 const TODAY: Duration = Duration::from_hours(500_000);
@@ -118,6 +118,10 @@ pub(super) struct Node {
     pub(super) is_in_replacement: bool,
     /// The backup from which the first three members found the cluster, if they do.
     pub(super) backup: Option<PathBuf>,
+    /// The survivor and the cluster of a force, which stay set.
+    pub(super) force: Option<(MemberId, ClusterId)>,
+    /// Whether each start names member 1 in `take_over_from`.
+    pub(super) takes_over: bool,
     /// Whether each start has another election timeout.
     pub(super) has_any_timeout: bool,
     /// Whether the member starts with a table that the others do not know.
@@ -194,6 +198,8 @@ impl Node {
             may_be_removed: false,
             is_in_replacement: false,
             backup: None,
+            force: None,
+            takes_over: false,
             has_any_timeout: false,
             has_later_release: false,
             leaders: leaders.clone(),
@@ -205,17 +211,19 @@ impl Node {
         format!("node-{}", self.id)
     }
 
-    pub(super) async fn start(
+    /// Returns the member, before its start.
+    pub(super) fn open(
         &mut self,
         network: &InProcess,
         links: &Links,
         mut options: RaftOptions,
-    ) {
+        power: &Power,
+    ) -> Result<Raft<Changes<Registers>>, StartError> {
         if self.has_any_timeout {
             let ms = ELECTION_TIMEOUTS_MS[self.random.below(ELECTION_TIMEOUTS_MS.len())];
             options.election_timeout = Duration::from_millis(ms);
         }
-        let (address, power) = (self.address(), Power::on());
+        let address = self.address();
         network.reconnect(&address);
         let transport = network::Connected {
             network: network.member(&address),
@@ -231,17 +239,27 @@ impl Node {
             owner: Arc::default(),
             name: address,
         };
-        let member = Raft::builder(self.id)
+        let mut member = Raft::builder(self.id)
             .transport(transport)
             .storage(storage)
             .options(options);
         let first = [1, 2, 3].map(|id| (MemberId::new(id), format!("node-{id}")));
-        let raft = match &self.backup {
+        if let Some((survivor, ended)) = self.force {
+            member = member.force_new_cluster_from(survivor, ended);
+        }
+        if self.takes_over {
+            member = member.take_over_from(MemberId::new(1));
+        }
+        match &self.backup {
             Some(backup) => member.members(&first).backup(backup).open(),
             None if self.id.get() == 1 => member.bootstrap(),
             None => member.join(),
-        };
-        let mut raft = raft.unwrap();
+        }
+    }
+
+    pub(super) async fn start(&mut self, network: &InProcess, links: &Links, options: RaftOptions) {
+        let power = Power::on();
+        let mut raft = self.open(network, links, options, &power).unwrap();
         if self.has_later_release {
             let shared = Arc::get_mut(&mut raft.shared).unwrap();
             // The format of the table, the length of its name, and its name.

@@ -1,5 +1,6 @@
 //! The course of a simulation: a cluster, its faults, and what must be true after them.
 
+mod forcing;
 mod founding;
 mod late_answers;
 mod late_commands;

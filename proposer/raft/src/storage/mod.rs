@@ -20,10 +20,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use proposer::log::{
-    EntryKind, RaftLog, Vault, advise, create_dir, damaged, failed, io_failed, system_error,
+    ADVICE, EntryKind, RaftLog, Vault, advise, create_dir, damaged, failed, io_failed, system_error,
 };
 use proposer::{JournalOptions, Key, StartError};
 
+use crate::base::cluster_id::ClusterId;
 use crate::shared::intake::DiskState;
 use crate::shared::stored_positions::Stored;
 use crate::storage::log::{Log, MemoryLog};
@@ -83,8 +84,16 @@ impl Storage {
     #[doc(hidden)]
     pub fn in_vault(vault: &Arc<Vault>) -> Result<Self, StartError> {
         let dir = vault.dir();
-        let log = Arc::new(RaftLog::in_vault(vault, &JournalOptions::default())?);
         let states = dir.join(STATES);
+        let log = RaftLog::in_vault(vault, &JournalOptions::default());
+        let is_journal = !states.is_dir() && !Self::has_files_in(dir);
+        let log = Arc::new(log.map_err(|error| {
+            if is_journal {
+                for_journal(error)
+            } else {
+                error
+            }
+        })?);
         if !states.is_dir() {
             create_dir(&states).map_err(failed(&states))?;
         }
@@ -130,6 +139,12 @@ impl Storage {
         self.log.last().is_none()
     }
 
+    /// Like [`Raft::cluster_id`](crate::Raft::cluster_id), but needs no member.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<ClusterId> {
+        self.log.cluster().map(ClusterId)
+    }
+
     /// Like [`Raft::set_key`](crate::Raft::set_key), but needs no running member.
     ///
     /// # Errors
@@ -158,7 +173,7 @@ impl Storage {
     pub(crate) fn begin_cluster(&self) -> io::Result<()> {
         self.stored.retain(|_| false);
         self.stored.save()?;
-        // The standard library's hasher has random keys. A cluster's ID is never 0.
+        // The standard library's hasher has random keys. A cluster's ID is odd, and so never 0.
         let id = RandomState::new().hash_one(&self.name) | 1;
         self.log.save_cluster(id)
     }
@@ -171,6 +186,19 @@ impl Storage {
             is_full: is_full.unwrap_or_default(),
         }
     }
+}
+
+/// Replaces the advice for a damaged member, which would discard the only copy of a journal's data.
+fn for_journal(mut error: StartError) -> StartError {
+    if let StartError::Incomplete { what, .. } = &mut error
+        && let Some(damage) = what.strip_suffix(ADVICE)
+    {
+        *what = format!(
+            "{damage}No member has used this directory yet, so open it as a journal first. That start either does without the file, or \
+             says how to salvage the journal"
+        );
+    }
+    error
 }
 
 /// Checks that the log and the saved state in `file` fit together. Openraft would take a missing state for an empty one.

@@ -28,6 +28,9 @@ pub trait Transport: Send + Sync + 'static {
     fn address(&self) -> String;
 
     /// Connects to the member at an address.
+    ///
+    /// If the other end answers, but one of them refuses the handshake, fail with `InvalidData` or `PermissionDenied`. Such a member may
+    /// still work, so it counts for the quorum before a [force](crate::RaftBuilder::force_new_cluster_from).
     fn connect<'a>(&'a self, address: &'a str) -> TransportFuture<'a, Connection>;
 
     /// Waits for a connection from another member. Returns a future that completes its handshake, so that a slow one delays no

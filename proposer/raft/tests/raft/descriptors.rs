@@ -2,12 +2,12 @@
 //!
 //! With one descriptor left, the first file of a step opens and the second does not.
 
-use std::sync::Arc;
-use std::thread::sleep;
+use std::sync::{Arc, mpsc};
+use std::thread::{self, sleep};
 use std::time::Duration;
 
 use proposer::{Journal, JournalOptions, Key};
-use proposer_raft::RaftOptions;
+use proposer_raft::{InProcess, Raft, RaftOptions};
 use proposer_testing::Descriptors;
 use store_core::{Read as _, Store};
 
@@ -110,4 +110,33 @@ fn members_vote_save_and_catch_up() {
         }
         cluster.assert_agreement(version);
     }
+}
+
+/// With one certain number of free descriptors, it waited for more.
+#[test]
+fn the_start_of_a_member_fails_instead_of_waiting() {
+    let Some(mut descriptors) =
+        Descriptors::limited("descriptors::the_start_of_a_member_fails_instead_of_waiting")
+    else {
+        return;
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let start = || {
+        let member = Raft::builder(ONE)
+            .dir(&dir)
+            .transport(InProcess::new().member("one"));
+        Store::<Jobs>::new(member.bootstrap()?).map(|store| store.close())
+    };
+    start().unwrap();
+    for left in 0..16 {
+        let (sender, ended) = mpsc::channel();
+        descriptors.take_all_but(left);
+        thread::scope(|scope| {
+            scope.spawn(|| sender.send(start()));
+            let has_ended = ended.recv_timeout(PATIENCE).is_ok();
+            descriptors.free();
+            assert!(has_ended, "it hangs with {left} free descriptors");
+        });
+    }
+    start().unwrap();
 }

@@ -14,6 +14,7 @@ type Finish = fn(Builder) -> Result<Raft<Changes<Jobs>>, StartError>;
 
 const KEY: [u8; 32] = [7; 32];
 /// The last steps of a builder.
+#[expect(deprecated, reason = "the earlier way to force must keep working")]
 const FINISHES: [(&str, Finish); 4] = [
     ("open", Builder::open),
     ("bootstrap", Builder::bootstrap),

@@ -60,7 +60,7 @@ fn a_token_exceeds_those_of_all_lost_histories_although_the_clock_goes_back() {
         check(&first, "an election");
     }
     first.stop_all();
-    let forced = first.restart_with(THREE, RaftBuilder::force_new_cluster);
+    let forced = first.force(THREE);
     let store = &forced.unwrap().store;
     store
         .update_in_new_epoch(|tx| tx.create(Job::new("alone")))

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use proposer_raft::{RaftOptions, Storage};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use store_core::{Meta, Object, Store, schema};
+use store_core::{Meta, Object, Read as _, Store, schema};
 
 use crate::support::*;
 
@@ -88,10 +88,23 @@ fn backup(texts: impl IntoIterator<Item = String>) -> (Vec<u8>, store_core::Dige
     (saved, store.view().digest())
 }
 
-/// Restores a backup on three members. Then checks a member that was away, and a restart.
+/// Writes until the follower has applied the restore, and leaves the restored objects. Each write must succeed.
+fn write_beside(leader: &Store<Rows>, follower: &Store<Rows>, id: u32) {
+    while follower.view().len::<Row>() == 0 {
+        let row = || Row {
+            id,
+            ..Row::default()
+        };
+        leader.update(|tx| tx.create(row())).unwrap();
+        leader.update(|tx| tx.delete::<Row>(&id)).unwrap();
+    }
+}
+
+/// Restores a backup on three members, and lets some clients write at once. Then checks a member that was away, and a restart.
 fn restore(
     texts: impl IntoIterator<Item = String>,
     election_timeout: Duration,
+    writers: u32,
     restoring: impl Fn(bool),
 ) {
     let (dir, (saved, digest)) = (tempfile::tempdir().unwrap(), backup(texts));
@@ -117,12 +130,18 @@ fn restore(
     let elections = || leader.store.cluster().unwrap().stats().elections;
     let before = elections();
     restoring(true);
-    let version = client
-        .spawn(move || store.restore(&*saved))
-        .unwrap()
-        .join()
-        .unwrap()
-        .unwrap();
+    let (restored, follower) = (
+        client.spawn(move || store.restore(&*saved)),
+        cluster.follower(),
+    );
+    restored.unwrap().join().unwrap().unwrap();
+    thread::scope(|scope| {
+        for writer in 0..writers {
+            let (leader, follower) = (&leader.store, &follower.store);
+            scope.spawn(move || write_beside(leader, follower, u32::MAX - writer));
+        }
+    });
+    let version = leader.store.view().version();
     let check = |member: &Node<Rows>| {
         until("the restore", || {
             (member.store.view().version() == version).then_some(())
@@ -130,7 +149,6 @@ fn restore(
         restoring(false);
         assert_eq!(member.store.view().digest(), digest);
     };
-    let follower = cluster.follower();
     check(&follower);
     check(&cluster.restart(away));
     assert_eq!(
@@ -145,7 +163,7 @@ fn restore(
 #[ignore = "outlasts timeouts: cargo xtask ci ignored"]
 fn an_entry_whose_decoding_outlasts_an_election_timeout_is_committed() {
     let texts = [SLOW.to_owned(), "x".repeat(1 << 20), "y".repeat(1 << 20)];
-    restore(texts, Duration::from_secs(1), |is| {
+    restore(texts, Duration::from_secs(1), 0, |is| {
         IS_RESTORING.store(is, SeqCst);
     });
     assert_eq!(DECODINGS.load(SeqCst), 1, "the leader sends the entry once");
@@ -263,6 +281,6 @@ mod full_size {
     #[ignore = "needs 3 GB of memory: cargo xtask verify"]
     fn a_backup_of_300_mb_is_restored() {
         let texts = std::iter::repeat_n("x".repeat(5_000), 60_000);
-        restore(texts, RaftOptions::default().election_timeout, drop);
+        restore(texts, RaftOptions::default().election_timeout, 4, drop);
     }
 }

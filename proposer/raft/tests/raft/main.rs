@@ -1,8 +1,10 @@
 //! Tests of members and clusters through the public interface. They are one program, so that generic code is compiled once.
 
 mod addresses;
+mod backlog;
 mod backup_files;
 mod backups;
+mod catch_up_calls;
 mod cluster;
 mod commands;
 mod conformance;

@@ -154,10 +154,6 @@ fn if_nobody_could_notice_the_member_with_the_lost_transactions_keeps_them() {
     );
 
     machines.stop(&[2, 3]);
-    let store = &machines
-        .cluster
-        .restart_with(ONE, RaftBuilder::force_new_cluster)
-        .unwrap()
-        .store;
+    let store = &machines.cluster.force(ONE).unwrap().store;
     assert!(store.view().get::<Job>("acknowledged").is_some());
 }

@@ -4,8 +4,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::thread;
 
+use proposer_raft::{MemberId, Raft, Storage};
 use serde::{Deserialize, Serialize};
-use store_core::{Index, Meta, Object, Store, schema};
+use store_core::{Index, Meta, Object, Read as _, Store, schema};
 
 use crate::support::*;
 
@@ -63,4 +64,81 @@ fn neither_a_follower_nor_a_leader_rebuilds_an_index_on_its_own_thread() {
     }
     let seen = ON_OWN_THREAD.lock().unwrap();
     assert_eq!(seen.iter().max(), Some(&false), "{seen:?}");
+}
+
+/// The steps of "Changing a table" for a duplicate that arrives when only the leader has the previous release.
+#[test]
+fn a_duplicate_that_stops_a_majority_is_repaired_with_the_previous_release() {
+    #[derive(Debug, Serialize, Deserialize, Object)]
+    #[object(table = "user")]
+    struct Old {
+        #[key]
+        id: u32,
+        meta: Meta,
+        name: String,
+    }
+    schema! { struct Before { Old } }
+    #[derive(Debug, Serialize, Deserialize, Object)]
+    struct User {
+        #[key]
+        id: u32,
+        meta: Meta,
+        #[unique]
+        name: String,
+    }
+    schema! { struct After { User } }
+
+    let storages = [(); 4].map(|()| Storage::in_memory().unwrap());
+    let storage = move |id: MemberId| storages[usize::try_from(id.get()).unwrap()].clone();
+    let of_old = storage.clone();
+    let cluster =
+        Cluster::<Before>::start_with(3, move |id, it| it.storage(of_old(id)), Store::new);
+    let upgrade = |old: &Node<Before>| {
+        cluster.stop(old.id);
+        let member = Raft::builder(old.id).storage(storage(old.id));
+        let member = member.transport(cluster.network().member(&old.address));
+        Store::<After>::new(member.join().unwrap()).unwrap()
+    };
+    let put = |id, name: &str| {
+        let (meta, name) = (Meta::default(), name.to_owned());
+        let user = || Old {
+            id,
+            meta,
+            name: name.clone(),
+        };
+        until("a write", || {
+            cluster.leader().store.update(|tx| tx.upsert(user())).ok()
+        });
+    };
+    let (leader, mut followers) = (cluster.leader().id, cluster.members());
+    followers.retain(|member| member.id != leader);
+    let upgraded: Vec<_> = followers
+        .iter()
+        .map(|old| {
+            let store = upgrade(old);
+            store.view_latest().wait().unwrap();
+            store
+        })
+        .collect();
+    put(1, "same");
+    put(2, "same");
+    for store in upgraded {
+        until("a stop", || store.failure());
+        store.close();
+    }
+
+    for follower in &followers {
+        cluster.restart(follower.id);
+    }
+    put(2, "other");
+    for follower in &followers {
+        cluster
+            .member(follower.id)
+            .store
+            .view_latest()
+            .wait()
+            .unwrap();
+    }
+    let view = upgrade(&followers[0]).view_latest().wait().unwrap();
+    assert_eq!(view.len::<User>(), 2);
 }

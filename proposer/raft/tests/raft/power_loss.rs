@@ -10,7 +10,7 @@ use proposer::testing::for_each_seed;
 use proposer::testing::power_loss::{Run, simulate};
 use proposer::{Journal, JournalOptions};
 use proposer_raft::{
-    Authority, Identity, Key, MemberId, RaftBuilder, RaftOptions, StartError, Storage,
+    Authority, ClusterId, Identity, Key, MemberId, RaftBuilder, RaftOptions, StartError, Storage,
     replay_stopped,
 };
 use proposer_testing::is_linux_or_skip;
@@ -209,9 +209,7 @@ impl Program<'_> {
     fn check_majority(&self) {
         let is_complete = |id: &&MemberId| {
             self.cluster.stop_all();
-            let alone = self
-                .cluster
-                .restart_with(**id, RaftBuilder::force_new_cluster);
+            let alone = self.cluster.force(**id);
             alone.is_ok_and(|member| has_jobs(&member.store, self.run.promised().jobs))
         };
         assert!(
@@ -238,6 +236,40 @@ fn a_lone_member_keeps_every_acknowledged_write() {
 #[test]
 fn three_members_keep_every_acknowledged_write() {
     check(&[ONE, TWO, THREE], 1, 10);
+}
+
+#[test]
+fn an_interrupted_force_is_completed_by_the_same_start() {
+    let program = |run: &mut Run<Option<ClusterId>>| {
+        let (dir, options) = (run.dir.join("data"), RaftOptions::default());
+        let ended = run.promised().unwrap_or_else(|| {
+            // In another directory, so that nearly all moments of the simulation belong to the force.
+            let first = tempfile::tempdir().unwrap();
+            let cluster = on_disk(2, first.path(), options.clone());
+            cluster.assert_agreement(cluster.create("0"));
+            let ended = cluster.member(ONE).raft.cluster_id().unwrap();
+            cluster.stop_all();
+            _ = std::fs::remove_dir_all(&dir);
+            copy(&first.path().join("1"), &dir.join("1"));
+            for file in files_in(&dir) {
+                proposer::log::flush_file(&std::fs::File::open(&file).unwrap()).unwrap();
+                proposer::log::create_dir(file.parent().unwrap()).unwrap();
+                proposer::log::flush_dir(file.parent().unwrap()).unwrap();
+            }
+            run.promise(|it| *it = Some(ended));
+            ended
+        });
+        let cluster = on_disk(0, &dir, options);
+        let start = || cluster.restart_with(ONE, |it| it.force_new_cluster_from(ONE, ended).join());
+        let member = start().unwrap();
+        assert!(has_jobs(&member.store, 1) && member.store.view().version().has_leapt());
+        assert_eq!(member.raft.members().len(), 1);
+        let new = member.raft.cluster_id();
+        assert_eq!(start().unwrap().raft.cluster_id(), new, "it forces again");
+    };
+    if is_linux_or_skip() {
+        for_each_seed(REPLAY, 1, |seed| simulate(seed, 30, program));
+    }
 }
 
 #[test]

@@ -39,7 +39,12 @@ fn a_state_may_overtake_the_truncation_of_the_log() {
     cluster.assert_agreement(cluster.create("later"));
     cluster.stop_all();
     let alone = cluster.restart_with(former.id, |member| {
-        member.storage(Storage::open(spare)?).force_new_cluster()
+        let storage = Storage::open(spare)?;
+        let ended = storage.cluster_id().unwrap();
+        member
+            .storage(storage)
+            .force_new_cluster_from(former.id, ended)
+            .join()
     });
     assert_eq!(alone.unwrap().store.view().len::<Job>(), 1);
 }

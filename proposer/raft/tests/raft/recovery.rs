@@ -1,10 +1,13 @@
 //! After most members were lost, one continues alone.
 
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
 use crate::support::*;
-use proposer_raft::{MemberId, Raft, RaftBuilder, RaftOptions, Storage};
+use proposer_raft::{
+    Connection, MemberId, Raft, RaftBuilder, RaftOptions, Storage, Transport, TransportFuture,
+};
 use store_core::{Read, Store, Watch};
 
 #[test]
@@ -27,10 +30,7 @@ fn one_member_continues_alone_and_others_join_it() {
 
         // The others never come back. Member 3 is the oldest that is left, first as a follower, then as the leader.
         cluster.stop_all();
-        let store = &cluster
-            .restart_with(THREE, RaftBuilder::force_new_cluster)
-            .unwrap()
-            .store;
+        let store = &cluster.force(THREE).unwrap().store;
         let last = format!("alone in round {round}");
         store
             .update_in_new_epoch(|tx| tx.create(Job::new(&last)))
@@ -56,6 +56,7 @@ fn no_position_of_the_lost_history_resumes() {
     for (kept, is_compacted) in [(0, false), (2, false), (2, true)] {
         let cluster = in_memory(3, RaftOptions::default());
         let survivor = cluster.follower();
+        let ended = survivor.raft.cluster_id().unwrap();
         (0..kept).for_each(|job| cluster.assert_agreement(cluster.create(&job.to_string())));
         if is_compacted {
             survivor.raft.compact_now().wait().unwrap();
@@ -72,9 +73,8 @@ fn no_position_of_the_lost_history_resumes() {
         cluster.stop_all();
 
         let force = || {
-            cluster
-                .restart_with(survivor.id, RaftBuilder::force_new_cluster)
-                .unwrap()
+            let start = |it: RaftBuilder<_>| it.force_new_cluster_from(survivor.id, ended).join();
+            cluster.restart_with(survivor.id, start).unwrap()
         };
         let first = force().store.view();
         assert!(first.epoch() != lost.epoch && first.version() > lost.version);
@@ -97,11 +97,10 @@ fn no_position_of_the_lost_history_resumes() {
 fn a_cluster_with_a_quorum_is_left_alone() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = on_disk(3, dir.path(), RaftOptions::default());
-    let error = cluster
-        .restart_with(THREE, RaftBuilder::force_new_cluster)
-        .unwrap_err();
+    let error = cluster.force(THREE).unwrap_err();
     let error = error.to_string();
-    assert!(error.contains("3 of 3 members can continue"), "{error}");
+    let answers = "3 of 3 members can continue, including this one; member 1 at member-1 runs; member 2 at member-2 runs";
+    assert!(error.contains(answers), "{error}");
     let version = cluster.create("job");
     cluster.restart(THREE);
     cluster.assert_agreement(version);
@@ -132,10 +131,7 @@ fn a_member_continues_after_an_interrupted_installation() {
     cluster.stop_all();
     std::fs::copy(&saved, dir.path().join("3/states/state")).unwrap();
 
-    let store = &cluster
-        .restart_with(THREE, RaftBuilder::force_new_cluster)
-        .unwrap()
-        .store;
+    let store = &cluster.force(THREE).unwrap().store;
     store.update(|tx| tx.create(Job::new("last"))).unwrap();
     for id in ["early", "late", "last"] {
         assert!(store.view().get::<Job>(id).is_some(), "{id}");
@@ -175,7 +171,144 @@ fn a_member_that_lost_its_storage_cannot_disturb_the_others() {
     );
 }
 
+/// The setting forced again when all members restarted, and both halves acknowledged writes.
 #[test]
+fn a_force_works_once_and_only_on_the_named_member_and_cluster() {
+    for first in [1, 3] {
+        let cluster = in_memory(first, RaftOptions::default());
+        cluster.assert_agreement(cluster.create("before"));
+        let ended = cluster.member(ONE).raft.cluster_id().unwrap();
+        cluster.stop_all();
+        let start =
+            |id, named| cluster.restart_with(id, |it| it.force_new_cluster_from(ONE, named).join());
+        let size = |member: &Node| member.raft.members().len() as u64;
+
+        let text = ended.to_string();
+        let digits = "0123456789abcdef"
+            .chars()
+            .filter(|digit| !text.ends_with(*digit));
+        for digit in digits {
+            let member = start(ONE, format!("{}{digit}", &text[..15]).parse().unwrap()).unwrap();
+            assert_eq!(
+                (member.raft.cluster_id(), size(&member)),
+                (Some(ended), first)
+            );
+        }
+
+        let new = start(ONE, ended).unwrap().raft.cluster_id();
+        assert_ne!(new, Some(ended));
+        let added = start(FOUR, ended).unwrap();
+        cluster
+            .leader()
+            .raft
+            .add_member(FOUR, &*added.address)
+            .wait()
+            .unwrap();
+        cluster.stop_all();
+        let member = start(ONE, ended).unwrap();
+        assert_eq!((member.raft.cluster_id(), size(&member)), (new, 2));
+        if first > 1 {
+            let error = start(TWO, ended).unwrap_err().to_string();
+            assert!(error.contains("with member 1 as the survivor"), "{error}");
+        }
+    }
+}
+
+/// A member whose connections all fail in the same way.
+struct Failing<T>(T, fn() -> io::Error);
+
+impl<T: Transport> Transport for Failing<T> {
+    fn address(&self) -> String {
+        self.0.address()
+    }
+
+    fn connect<'a>(&'a self, _: &'a str) -> TransportFuture<'a, Connection> {
+        Box::pin(async { Err(self.1()) })
+    }
+
+    fn accept(&self) -> TransportFuture<'_, TransportFuture<'static, Connection>> {
+        self.0.accept()
+    }
+}
+
+/// Members whose names did not resolve counted as answering.
+#[test]
+fn only_a_refused_handshake_counts_for_the_quorum() {
+    let errors: [(fn() -> io::Error, bool); 4] = [
+        (
+            || io::Error::other("failed to lookup address information"),
+            false,
+        ),
+        (|| rustix::io::Errno::PERM.into(), false),
+        (|| io::ErrorKind::ConnectionReset.into(), false),
+        (
+            || io::Error::new(io::ErrorKind::InvalidData, "certificate expired"),
+            true,
+        ),
+    ];
+    for (error, counts) in errors {
+        let cluster = in_memory(3, RaftOptions::default());
+        let ended = cluster.member(ONE).raft.cluster_id().unwrap();
+        cluster.stop_all();
+        let transport = Failing(cluster.network().member("member-1"), error);
+        let forced = cluster.restart_with(ONE, |it| {
+            it.transport(transport)
+                .force_new_cluster_from(ONE, ended)
+                .join()
+        });
+        let refusal = forced.err().map(|it| it.to_string());
+        let answer = "member 2 at member-2 may run (certificate expired)";
+        assert_eq!(
+            refusal.map(|it| it.contains(answer)),
+            counts.then_some(true),
+            "{}",
+            error()
+        );
+    }
+}
+
+/// They counted as answering, and the attempt made them stop.
+#[test]
+fn empty_members_do_not_count_for_the_quorum() {
+    let cluster = in_memory(3, RaftOptions::default());
+    cluster.assert_agreement(cluster.create("before"));
+    let empty = |id| {
+        let storage = Storage::in_memory().unwrap();
+        cluster
+            .restart_with(id, |it| it.storage(storage).join())
+            .unwrap()
+    };
+    cluster.stop_all();
+    let others = [TWO, THREE].map(empty);
+    let survivor = cluster.force(ONE).unwrap();
+    assert!(survivor.store.view().get::<Job>("before").is_some());
+    for other in others {
+        assert_eq!(
+            (other.raft.cluster_id(), other.store.failure()),
+            (None, None)
+        );
+    }
+}
+
+#[test]
+#[expect(deprecated, reason = "it must keep working")]
+fn the_earlier_method_forces_whenever_there_are_other_members() {
+    let cluster = in_memory(2, RaftOptions::default());
+    let force = || {
+        cluster.stop_all();
+        let member = cluster
+            .restart_with(ONE, RaftBuilder::force_new_cluster)
+            .unwrap();
+        (member.raft.cluster_id(), member.store.view().position())
+    };
+    let first = force();
+    assert_eq!(force(), first);
+    cluster.join(FOUR);
+    assert_ne!(force().0, first.0);
+}
+
+#[test]
+#[expect(deprecated, reason = "it must keep working")]
 fn only_a_member_can_continue() {
     let cluster = in_memory(0, RaftOptions::default());
     let empty = cluster

@@ -383,3 +383,19 @@ fn the_way_back_begins_a_new_history() {
     let next = back.follow(Watch::everything()).after(lost).recv();
     assert!(matches!(next, Ok(Followed::Snapshot(view)) if view.len::<Line>() == 3));
 }
+
+/// It got the advice for a damaged member: to discard the directory.
+#[test]
+fn a_damaged_journal_is_not_advised_to_join_anew() {
+    let dir = tempfile::tempdir().unwrap();
+    write_journal(dir.path());
+    let file = files_in(&dir.path().join("log")).remove(0);
+    let mut bytes = std::fs::read(&file).unwrap();
+    *bytes.last_mut().unwrap() ^= 1;
+    std::fs::write(file, bytes).unwrap();
+    let error = Storage::open(&dir).unwrap_err().to_string();
+    assert!(
+        error.contains("open it as a journal first") && !error.contains("join anew"),
+        "{error}"
+    );
+}

@@ -3,10 +3,8 @@
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::{Either, select};
-use tokio::time::timeout;
 
 use crate::base::codec::Decoder;
 use crate::member::protocol::frame::{Channel, Frame};
@@ -14,9 +12,6 @@ use crate::member::protocol::greeting::{Greeting, greeting};
 use crate::shared::peers::Peers;
 use crate::storage::log::Log;
 use crate::transport::Transport;
-
-/// How long [`Dialer::may_run`] waits for an answer. An operator waits for the result.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a member needs to connect to others.
 #[derive(Clone)]
@@ -51,7 +46,13 @@ impl Dialer {
     /// Connects to a member, and makes sure that it is the right one.
     async fn connect(&self, peer: u64, address: &str) -> io::Result<Channel> {
         let mut channel = Channel::new(self.transport.connect(address).await?);
-        let greeting = greeting(self.id, peer, &*self.log, &self.formats, &self.report());
+        let greeting = greeting(
+            self.id,
+            peer,
+            self.log.cluster(),
+            &self.formats,
+            &self.report(),
+        );
         channel.send(greeting).await?;
         let (kind, content) = channel.receive().await?;
         let answer = Frame::answer(kind, content)?;
@@ -89,18 +90,5 @@ impl Dialer {
             return self.peers.check_own_log();
         }
         self.peers.read_report(greeting.sender, greeting.report)
-    }
-
-    /// Whether a member may still run: something answers at its address, even if it refuses this member.
-    pub(crate) async fn may_run(&self, peer: u64, address: &str) -> bool {
-        use io::ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
-        match timeout(PROBE_TIMEOUT, self.connect(peer, address)).await {
-            Ok(Ok(_)) => true,
-            Ok(Err(error)) => !matches!(
-                error.kind(),
-                ConnectionRefused | HostUnreachable | NetworkUnreachable | TimedOut
-            ),
-            Err(_) => false,
-        }
     }
 }

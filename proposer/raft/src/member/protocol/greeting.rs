@@ -40,11 +40,17 @@ pub(super) struct Greeting<'a> {
     pub(super) report: &'a [u8],
 }
 
-/// Returns the greeting of member `id`, which has this log and writes these formats, for member `peer`.
-pub(super) fn greeting(id: u64, peer: u64, log: &dyn Log, formats: &[u8], report: &[u8]) -> Frame {
+/// Returns the greeting of member `id`, which belongs to this cluster and writes these formats, for member `peer`.
+pub(super) fn greeting(
+    id: u64,
+    peer: u64,
+    cluster: Option<u64>,
+    formats: &[u8],
+    report: &[u8],
+) -> Frame {
     Frame::new(kind::GREETING, |out| {
         out.extend_from_slice(&MAGIC);
-        out.extend_from_slice(&log.cluster().unwrap_or(0).to_le_bytes());
+        out.extend_from_slice(&cluster.unwrap_or(0).to_le_bytes());
         for number in [VERSION_MIN, VERSION, id, peer] {
             out.number(number);
         }

@@ -53,7 +53,7 @@ impl Answer {
         out.log_id(self.membership.as_ref());
     }
 
-    fn decode(content: &[u8]) -> io::Result<Self> {
+    pub(super) fn decode(content: &[u8]) -> io::Result<Self> {
         let mut from = Decoder(content);
         let answer = Self {
             term: from.number()?,

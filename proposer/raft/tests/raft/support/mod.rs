@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use proposer_raft::testing::{TestCluster, TestMember};
-use proposer_raft::{MemberId, RaftBuilder, RaftOptions, Storage};
+use proposer_raft::{MemberId, RaftBuilder, RaftOptions, StartError, Storage};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Changes, CreateError, Meta, Object, Schema, Store, TransactionError, Version, schema,
@@ -85,6 +85,9 @@ pub(crate) trait Steps {
     fn assert_agreement(&self, version: Version);
 
     fn stop_all(&self);
+
+    /// Starts a member as the survivor of the cluster that it belongs to.
+    fn force(&self, id: MemberId) -> Result<Node, StartError>;
 }
 
 impl Steps for Cluster {
@@ -133,6 +136,17 @@ impl Steps for Cluster {
         for node in self.members() {
             self.stop(node.id);
         }
+    }
+
+    fn force(&self, id: MemberId) -> Result<Node, StartError> {
+        let mut ended = None;
+        self.restart_with(id, |member| {
+            ended = member.join()?.cluster_id();
+            Err(StartError::Started)
+        })
+        .unwrap_err();
+        let ended = ended.expect("a member of a cluster");
+        self.restart_with(id, |member| member.force_new_cluster_from(id, ended).join())
     }
 }
 

@@ -2,12 +2,15 @@
 //!
 //! Their unique indexes accept duplicates, so that [`flaws`] can list all of them.
 
+mod inspected;
+
 use std::any::Any;
 use std::io;
 use std::sync::Arc;
 
-use proposer::{DecodeError, LogPosition, Replica, Version};
+use proposer::{DecodeError, LogPosition, Replica, RestoreError, Version};
 
+pub use self::inspected::{DroppedFields, FindDropped, Recode, load_inspected};
 use crate::commit::options::{StoreOptions, greatest_number};
 use crate::commit::store_state::StoreState;
 use crate::engine::Table;
@@ -57,6 +60,26 @@ pub fn save<S: Schema>(state: &Snapshot<S>, out: &mut dyn io::Write) -> io::Resu
     crate::saved::save(state, &Unchecked::default(), out, &mut |_| {})
 }
 
+/// Verifies the checksums of a saved state.
+///
+/// # Errors
+/// If it is damaged.
+pub fn verify(saved: &mut dyn io::Read) -> Result<(), RestoreError> {
+    crate::saved::verify(saved)
+}
+
+/// Returns the size of the first `MessagePack` value without the values in it, and their number if it has any. `None` if it is cut off.
+#[must_use]
+pub fn messagepack_head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
+    object::nesting::head(bytes)
+}
+
+/// Whether two encodings are equal, apart from the order of a `HashMap`.
+#[must_use]
+pub fn are_equal_bytes(one: &[u8], other: &[u8]) -> bool {
+    object::distance(one, other) == 0
+}
+
 /// Returns the position of a state.
 #[must_use]
 pub fn position<S: Schema>(state: &Snapshot<S>) -> LogPosition {
@@ -88,10 +111,18 @@ pub fn stored<S: Schema, O: Object>(object: &O) -> Result<S::Any, DecodeError> {
     with_buffer(|bytes| {
         object.encode(bytes);
         if !measured.accepts_copies {
-            object.check_decoded(O::decode(bytes).ok().as_ref())?;
+            object.check_decoded(decode(bytes).ok().as_ref())?;
         }
         (kind.decode)(O::FORMAT, bytes)
     })
+}
+
+/// Decodes an object of any depth.
+///
+/// # Errors
+/// If the bytes are not an encoded object.
+pub fn decode<O: Object>(bytes: &[u8]) -> Result<O, DecodeError> {
+    object::nesting::with_stack_for(bytes, || O::decode(bytes))
 }
 
 /// Returns the encoded primary key of an object.

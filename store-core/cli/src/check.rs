@@ -2,19 +2,53 @@
 
 use std::io::Write;
 
-use store_core::Schema;
+use store_core::{Schema, offline};
 
 use crate::Result;
+use crate::format::list_dropped;
 use crate::progress::Progress;
-use crate::source::Source;
+use crate::source::{Files, Source};
 use crate::tables::Table;
 
+const HARMLESS: &str = "No transaction is lost, because the other files replace them. Check the disk. A journal still starts, but a \
+    member with a damaged log does not";
+
 pub(crate) fn run<S: Schema>(
-    Source { state, origin }: &Source<S>,
+    files: &Files<'_>,
     tables: &[Table<S>],
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
+    progress.show("verifying the files");
+    let damaged = files
+        .dir
+        .as_ref()
+        .map(|dir| dir.damaged_files(offline::verify));
+    let damaged = damaged.transpose()?.unwrap_or_default();
+    let checked = describe(files, tables, out, progress);
+    if damaged.is_empty() {
+        return checked;
+    }
+    let advice = checked.map_or_else(|error| error.to_string(), |()| HARMLESS.to_owned());
+    Err(format!(
+        "damaged files: {}\n  {}\n{advice}",
+        damaged.len(),
+        damaged.join("\n  ")
+    )
+    .into())
+}
+
+fn describe<S: Schema>(
+    files: &Files<'_>,
+    tables: &[Table<S>],
+    out: &mut dyn Write,
+    progress: Progress,
+) -> Result {
+    let Source {
+        state,
+        origin,
+        dropped,
+    } = &files.read(None, &progress)?;
     progress.show("checking the objects");
     let (version, digest) = (state.version(), state.digest());
     let bytes: Vec<_> = tables.iter().map(|table| (table.bytes)(state)).collect();
@@ -31,10 +65,16 @@ pub(crate) fn run<S: Schema>(
             out,
             "left out:  {entries} log entries that are not known to be committed"
         )?;
+        #[cfg(feature = "raft")]
+        if let Some(cluster) = files.dir.as_ref().and_then(|dir| dir.log().cluster()) {
+            writeln!(out, "cluster:   {}", proposer_raft::ClusterId::new(cluster))?;
+        }
     }
     writeln!(out, "\n{:>10} {:>13}  TABLE", "OBJECTS", "BYTES")?;
     for ((name, objects), bytes) in state.table_sizes().zip(bytes) {
         writeln!(out, "{objects:>10} {bytes:>13}  {name}")?;
     }
+    let heading = "\nThis program does not know these stored fields, and drops them:";
+    list_dropped(dropped, heading, out)?;
     checked
 }

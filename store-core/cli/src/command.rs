@@ -1,18 +1,17 @@
 //! The command line.
 
-use std::fs::File;
 use std::io::{self, IsTerminal as _, Read as _, Write};
 use std::path::{Path, PathBuf};
 use std::process;
 
 use clap::Parser;
-use proposer::{Key, Version};
+use proposer::{JournalOptions, Key, Version};
 use store_core::Schema;
 
 use crate::progress::Progress;
-use crate::source::Source;
+use crate::source::Files;
 use crate::tables::Table;
-use crate::{Result, check, export, import};
+use crate::{Result, check, export, import, input};
 
 /// Check, export and import the data of a store
 #[derive(Clone, Debug, Parser)]
@@ -20,10 +19,11 @@ use crate::{Result, check, export, import};
 pub enum DataCommand {
     /// Verify a backup or a stopped store, and describe its content
     ///
-    /// Verifies each checksum, decodes each object, and lists up to 100 duplicates and dangling references. Changes nothing.
+    /// Verifies each checksum and decodes each object. Lists the damaged files, the stored fields that this program does not know, and up
+    /// to 100 duplicates and dangling references. Changes nothing.
     #[non_exhaustive]
     Check {
-        /// A backup, or the directory of a stopped journal or member
+        /// A backup, or the directory of a stopped journal or member. `-` reads a backup from standard input
         source: PathBuf,
         /// A file or pipe with the key of the source: 32 bytes, or 64 hexadecimal digits
         #[arg(long, value_name = "FILE")]
@@ -34,7 +34,7 @@ pub enum DataCommand {
     /// Each line has one object, in key order. The first and the last line show `import` that the export is complete. Changes nothing.
     #[non_exhaustive]
     Export {
-        /// A backup, or the directory of a stopped journal or member
+        /// A backup, or the directory of a stopped journal or member. `-` reads a backup from standard input
         source: PathBuf,
         /// Print only the objects of this table. `import` refuses such an export
         #[arg(long, value_name = "NAME")]
@@ -51,13 +51,16 @@ pub enum DataCommand {
     /// You may edit, add and delete the lines of objects. Touches no store. Restoring the backup loses all writes after the export.
     #[non_exhaustive]
     Import {
-        /// The output of `export`
+        /// The output of `export`, or `-` for standard input
         file: PathBuf,
         /// The backup to create. It must not exist
         backup: PathBuf,
         /// A file or pipe with the key that encrypts the backup. Default: plain text
         #[arg(long, value_name = "FILE")]
         key_file: Option<PathBuf>,
+        /// The option `payload_bytes_max` of your log. An edited or new object must fit into one transaction
+        #[arg(long, value_name = "BYTES", default_value_t = JournalOptions::default().payload_bytes_max)]
+        payload_bytes_max: usize,
     },
 }
 
@@ -88,30 +91,48 @@ impl DataCommand {
     }
 
     fn run_with<S: Schema>(&self, out: &mut dyn Write, progress: Progress) -> Result {
-        let (Self::Check { key_file, .. }
-        | Self::Export { key_file, .. }
-        | Self::Import { key_file, .. }) = self;
+        let (Self::Check { source, key_file }
+        | Self::Export {
+            source, key_file, ..
+        }
+        | Self::Import {
+            file: source,
+            key_file,
+            ..
+        }) = self;
+        if input::is_stdin(source) && key_file.as_deref().is_some_and(input::is_stdin) {
+            return Err(
+                "standard input cannot have both the data and the key; name a file for one".into(),
+            );
+        }
         let (tables, key) = (
             Table::<S>::all()?,
             key_file.as_deref().map(read_key).transpose()?,
         );
-        let read = |path, at: Option<u64>| {
-            Source::read(path, key.as_ref(), at.map(Version::new), &progress)
-        };
+        let key = key.as_ref();
         match self {
-            Self::Check { source, .. } => check::run(&read(source, None)?, &tables, out, progress),
-            Self::Export {
-                source, table, at, ..
-            } => {
+            Self::Check { .. } => check::run(&Files::open(source, key)?, &tables, out, progress),
+            Self::Export { table, at, .. } => {
                 let only = table
                     .as_deref()
                     .map(|name| Table::find(&tables, name))
                     .transpose()?;
-                export::run(&read(source, *at)?, &tables, only, out, &progress)
+                let source = Files::open(source, key)?.read(at.map(Version::new), &progress)?;
+                export::run(&source, &tables, only, out, &progress)
             }
-            Self::Import { file, backup, .. } => {
-                import::run(file, backup, key.as_ref(), &tables, out, progress)
-            }
+            Self::Import {
+                backup,
+                payload_bytes_max,
+                ..
+            } => import::run(
+                source,
+                backup,
+                key,
+                *payload_bytes_max,
+                &tables,
+                out,
+                progress,
+            ),
         }?;
         Ok(out.flush()?)
     }
@@ -120,7 +141,7 @@ impl DataCommand {
 fn read_key(path: &Path) -> Result<Key> {
     let mut bytes = Vec::new();
     // The error leaves out the path, which may be a key that was given by mistake.
-    let read = File::open(path).and_then(|file| file.take(128).read_to_end(&mut bytes));
+    let read = input::open(path).and_then(|file| file.take(128).read_to_end(&mut bytes));
     read.map_err(|error| format!("cannot read the file of `--key-file`: {error}"))?;
     if let Ok(text) = str::from_utf8(&bytes).map(|text| text.trim_start_matches('\u{feff}').trim())
         && text.len() == 64
@@ -131,7 +152,7 @@ fn read_key(path: &Path) -> Result<Key> {
     let key = <[u8; 32]>::try_from(bytes).map_err(|_| {
         format!(
             "{}: a key has 32 bytes, or 64 hexadecimal digits",
-            path.display()
+            input::name(path)
         )
     })?;
     Ok(key.into())

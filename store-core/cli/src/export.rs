@@ -1,18 +1,22 @@
 //! The command `export`.
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::slice;
 
 use store_core::{Schema, offline};
 
 use crate::Result;
-use crate::format::{End, Header, Listed};
+use crate::format::{End, Header, LISTED_MAX, Listed, list_dropped};
 use crate::progress::Progress;
 use crate::source::Source;
 use crate::tables::Table;
 
 pub(crate) fn run<S: Schema>(
-    Source { state, origin }: &Source<S>,
+    Source {
+        state,
+        origin,
+        dropped,
+    }: &Source<S>,
     tables: &[Table<S>],
     only: Option<&Table<S>>,
     out: &mut dyn Write,
@@ -22,6 +26,8 @@ pub(crate) fn run<S: Schema>(
     if let Some(entries @ 1..) = origin.left_out {
         eprintln!("left out {entries} log entries that are not known to be committed");
     }
+    let heading = "The export lacks these stored fields, which this program does not know:";
+    list_dropped(dropped, heading, &mut io::stderr())?;
     if only.is_none() {
         let listed = state
             .table_sizes()
@@ -35,12 +41,18 @@ pub(crate) fn run<S: Schema>(
                     },
                 )
             });
-        let header = Header::new(offline::position(state), listed.collect());
+        let header = Header::new(offline::position(state), listed.collect(), dropped);
         writeln!(out, "{}", serde_json::to_string(&header)?)?;
     }
     let (mut sum, mut objects) = (0_u64, 0);
+    let (first_line, mut encoded, mut notes) = (1 + usize::from(only.is_none()), 0, Vec::new());
     for table in only.map_or(tables, slice::from_ref) {
         (table.export)(state, &mut |lines| {
+            encoded += lines.encoded.len();
+            for (before, note) in lines.encoded.iter().take(LISTED_MAX - notes.len()) {
+                let note = note.replace(char::is_control, "\u{fffd}");
+                notes.push(format!("line {}: {note}", first_line + objects + before));
+            }
             (sum, objects) = (sum.wrapping_add(lines.sum), objects + lines.objects);
             if !progress.shares_terminal {
                 progress.show(format!("{objects} objects written"));
@@ -50,6 +62,13 @@ pub(crate) fn run<S: Schema>(
     }
     if only.is_none() {
         writeln!(out, "{}", serde_json::to_string(&End::new(sum))?)?;
+    }
+    if encoded > 0 {
+        progress.clear();
+        eprintln!(
+            "objects that JSON cannot represent, and that are therefore in base64: {encoded}\n  {}",
+            notes.join("\n  ")
+        );
     }
     Ok(())
 }

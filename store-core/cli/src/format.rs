@@ -4,10 +4,12 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::io::{self, Write};
 
 use proposer::{Epoch, Incarnation, LogPosition, Term, Version};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use store_core::offline::DroppedFields;
 
 use crate::Result;
 
@@ -16,6 +18,8 @@ pub(crate) const FORMAT: u32 = 1;
 pub(crate) const VALUE_BYTES_MAX: usize = 64 << 20;
 /// The smallest integer that a 64-bit float cannot hold.
 pub(crate) const GUARD: u64 = (1 << 53) + 1;
+/// Lists of flaws, edits and fields end after this many.
+pub(crate) const LISTED_MAX: usize = 100;
 
 /// The first line.
 #[derive(Serialize, Deserialize)]
@@ -28,6 +32,9 @@ pub(crate) struct Header {
     term: String,
     incarnation: String,
     pub(crate) tables: BTreeMap<String, Listed>,
+    /// The stored fields that the export lacks.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) dropped: DroppedFields,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -43,11 +50,15 @@ pub(crate) struct Listed {
 pub(crate) struct Line<'a> {
     #[serde(borrow)]
     pub(crate) table: Cow<'a, str>,
-    pub(crate) object: &'a RawValue,
+    pub(crate) object: Option<&'a RawValue>,
+    /// In place of `object`, if JSON cannot represent it. Under that name, jq would fail on `.object.id`, and drop the line.
+    pub(crate) base64: Option<&'a RawValue>,
     /// The fingerprint of the exported object, in hexadecimal digits. With another one or none, the object counts as edited.
     pub(crate) hash: Option<&'a str>,
     /// [`GUARD`], if the object has a large integer. A tool that rounds that integer also rounds this one.
     pub(crate) guard: Option<u64>,
+    /// `1.0`, if the object would change without the `.0` of its floats. A tool that drops those also drops this one.
+    pub(crate) float_guard: Option<serde_json::Number>,
 }
 
 /// The last line.
@@ -67,7 +78,11 @@ impl End {
 }
 
 impl Header {
-    pub(crate) fn new(at: LogPosition, tables: BTreeMap<String, Listed>) -> Self {
+    pub(crate) fn new(
+        at: LogPosition,
+        tables: BTreeMap<String, Listed>,
+        dropped: &DroppedFields,
+    ) -> Self {
         let [version, epoch, term, incarnation] = [
             at.version.get(),
             at.epoch.get(),
@@ -82,6 +97,7 @@ impl Header {
             term,
             incarnation,
             tables,
+            dropped: dropped.clone().into_iter().take(LISTED_MAX).collect(),
         }
     }
 
@@ -99,5 +115,28 @@ impl Header {
             term: Term::new(number(&self.term)?),
             incarnation: Incarnation::new(number(&self.incarnation)?),
         })
+    }
+}
+
+/// Lists stored fields that a program does not know, under a heading. Writes nothing if there are none.
+pub(crate) fn list_dropped(
+    dropped: &DroppedFields,
+    heading: &str,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    if dropped.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "{heading}\n{:>10}  FIELD", "OBJECTS")?;
+    for (field, objects) in dropped.iter().take(LISTED_MAX) {
+        writeln!(
+            out,
+            "{objects:>10}  {}",
+            field.replace(char::is_control, "\u{fffd}")
+        )?;
+    }
+    match dropped.len().saturating_sub(LISTED_MAX) {
+        0 => Ok(()),
+        more => writeln!(out, "and {more} more"),
     }
 }

@@ -6,7 +6,6 @@
 mod content;
 
 use std::collections::HashMap;
-use std::fs::File;
 use std::io::{BufReader, Write};
 use std::path::Path;
 
@@ -16,31 +15,37 @@ use store_core::{Schema, Snapshot, offline};
 use tempfile::NamedTempFile;
 
 use self::content::Content;
-use crate::Result;
+use crate::format::list_dropped;
 use crate::progress::Progress;
 use crate::tables::{JOB_BYTES, Table};
+use crate::{Result, input};
 
 pub(crate) fn run<S: Schema>(
     file: &Path,
     backup: &Path,
     key: Option<&Key>,
+    payload_bytes_max: usize,
     tables: &[Table<S>],
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
+    if input::is_stdin(backup) {
+        return Err("`-` means standard input; name a file for the backup".into());
+    }
     if backup.symlink_metadata().is_ok() {
         return Err(format!("{}: it exists already; choose a new name", backup.display()).into());
     }
     let read = || -> Result<_> {
         let content = Content::read(
-            BufReader::with_capacity(JOB_BYTES, File::open(file)?),
+            BufReader::with_capacity(JOB_BYTES, input::open(file)?),
             tables,
+            payload_bytes_max,
             &progress,
         )?;
         progress.show("checking the objects");
         Ok((build(&content, tables)?, content))
     };
-    let (state, content) = read().map_err(|error| format!("{}: {error}", file.display()))?;
+    let (state, content) = read().map_err(|error| format!("{}: {error}", input::name(file)))?;
     progress.show("writing the backup");
     write(&state, backup, key).map_err(|error| format!("{}: {error}", backup.display()))?;
     drop(progress);
@@ -50,23 +55,34 @@ pub(crate) fn run<S: Schema>(
         "{:>10} {:>10} {:>10}  TABLE",
         "BEFORE", "AFTER", "EDITED"
     )?;
+    let mut is_explained = !content.edits.is_empty();
     for ((name, after), rows) in state.table_sizes().zip(&content.rows) {
         let before = content.header.tables.get(name).map_or(0, |it| it.objects);
+        is_explained |= before != after;
         writeln!(out, "{before:>10} {after:>10} {:>10}  {name}", rows.edited)?;
     }
     for edit in &content.edits {
         writeln!(out, "{edit}")?;
     }
+    let exported = content.header.position()?;
+    if !is_explained && content.position != exported {
+        writeln!(
+            out,
+            "some lines come from another export; their objects keep their versions"
+        )?;
+    }
+    let heading = "\nThe export lacks these stored fields, which its program did not know:";
+    list_dropped(&content.header.dropped, heading, out)?;
     let form = if key.is_some() {
         "encrypted"
     } else {
         "in plain text"
     };
-    let exported = content.header.position()?.version;
     Ok(writeln!(
         out,
-        "\nwrote {}, {form}. Restoring it loses all writes after version {exported}",
-        backup.display()
+        "\nwrote {}, {form}. Restoring it loses all writes after version {}",
+        backup.display(),
+        exported.version
     )?)
 }
 

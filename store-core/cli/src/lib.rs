@@ -6,8 +6,11 @@ mod check;
 mod export;
 mod import;
 
+mod fields;
 mod format;
+mod input;
 mod json;
+mod lines;
 mod progress;
 mod source;
 mod tables;

@@ -1,20 +1,30 @@
 //! Reads the state of a backup, a journal or a member.
 
-use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
 
-use proposer::erased::{self, Decode, PayloadType, Replica};
+use proposer::erased::{Decode, Replica};
 use proposer::log::StoppedDir;
 use proposer::{Key, RestoreError, StartError, Version, backup};
-use store_core::{Changes, Schema, Snapshot, offline};
+use store_core::offline::{self, DroppedFields};
+use store_core::{Schema, Snapshot};
 
-use crate::Result;
+use crate::fields::dropped_from_record;
 use crate::progress::Progress;
+use crate::{Result, input};
+
+/// An open source.
+pub(crate) struct Files<'a> {
+    path: &'a Path,
+    key: Option<&'a Key>,
+    /// `None` for a backup.
+    pub(crate) dir: Option<StoppedDir>,
+}
 
 pub(crate) struct Source<S: Schema> {
     pub(crate) state: Snapshot<S>,
     pub(crate) origin: Origin,
+    pub(crate) dropped: DroppedFields,
 }
 
 pub(crate) struct Origin {
@@ -25,67 +35,109 @@ pub(crate) struct Origin {
     pub(crate) left_out: Option<u64>,
 }
 
-impl<S: Schema> Source<S> {
-    pub(crate) fn read(
-        path: &Path,
-        key: Option<&Key>,
+type Replayed = std::result::Result<Origin, StartError>;
+
+impl<'a> Files<'a> {
+    pub(crate) fn open(path: &'a Path, key: Option<&'a Key>) -> Result<Self> {
+        let is_dir = !input::is_stdin(path) && path.is_dir();
+        let dir = is_dir.then(|| StoppedDir::open(path, key)).transpose();
+        let dir = dir.map_err(|error| advise(&error, Version::ZERO))?;
+        Ok(Self { path, key, dir })
+    }
+
+    /// Reads the newest state, or that of the version `at`.
+    pub(crate) fn read<S: Schema>(
+        &self,
         at: Option<Version>,
         progress: &Progress,
-    ) -> Result<Self> {
+    ) -> Result<Source<S>> {
         progress.show("reading the source");
-        let decode = PayloadType::of::<Changes<S>>().decode;
-        let (origin, state) =
-            offline::load(|replica| replay(path, key, at, &*erased::replica(replica), decode));
+        let mut journal = None;
+        let (mut origin, mut state, mut dropped) = load::<S>(|replica, decode| {
+            let Some(dir) = &self.dir else {
+                return self.read_backup(replica);
+            };
+            #[cfg(feature = "raft")]
+            if let Some((oldest, left_out)) =
+                proposer_raft::replay_stopped(dir, replica, decode, at)?
+            {
+                return Ok(Origin::new("member", oldest, Some(left_out)));
+            }
+            journal = Some(dir);
+            Ok(Origin::new(
+                "journal",
+                dir.replay_journal(replica, decode, at)?,
+                None,
+            ))
+        });
+        if let (Some(dir), Err(damage)) = (journal, &origin)
+            && damage.is_damage()
+        {
+            drop(state);
+            let salvaged;
+            (salvaged, state, dropped) = load::<S>(|replica, decode| {
+                Ok(Origin::new(
+                    "journal",
+                    dir.salvage_journal(replica, decode, at)?,
+                    None,
+                ))
+            });
+            let salvaged = salvaged.map_err(|error| advise(&error, Version::ZERO))?;
+            // Without `--at`, nobody may take the result for the whole state.
+            if at.is_some_and(|at| at <= state.version()) {
+                origin = Ok(salvaged);
+            }
+        }
         let version = state.version();
-        let origin = origin.map_err(|error| advise(&error, version))?;
+        // A backup can fail after its state was loaded, but has no earlier version.
+        let reached = self.dir.as_ref().map_or(Version::ZERO, |_| version);
+        let origin = origin.map_err(|error| advise(&error, reached))?;
         let Some(at) = at.filter(|at| *at != version) else {
-            return Ok(Self { state, origin });
+            return Ok(Source {
+                state,
+                origin,
+                dropped,
+            });
         };
         let nearest = if at < version { "next" } else { "newest" };
         Err(format!(
             "{}: it does not have version {at}; the {nearest} one that it has is {version}",
-            path.display()
+            input::name(self.path)
         )
         .into())
     }
-}
 
-fn replay(
-    path: &Path,
-    key: Option<&Key>,
-    at: Option<Version>,
-    replica: &Replica,
-    decode: Decode,
-) -> std::result::Result<Origin, StartError> {
-    let origin = |kind, oldest, left_out| Origin {
-        kind,
-        oldest,
-        left_out,
-    };
-    if !path.is_dir() {
-        let file = File::open(path).map_err(|source| StartError::Io {
-            path: path.display().to_string(),
+    fn read_backup(&self, replica: &Replica) -> Replayed {
+        let path = || input::name(self.path);
+        let file = input::open(self.path).map_err(|source| StartError::Io {
+            path: path(),
             source,
         })?;
-        let read = backup::read(&mut BufReader::new(file), key, |saved| {
+        let read = backup::read(&mut BufReader::new(file), self.key, |saved| {
             replica.restore(saved)
         });
         let (position, _) = read.map_err(|source| StartError::Restore {
-            path: path.display().to_string(),
+            path: path(),
             source,
         })?;
-        return Ok(origin("backup", position.version, None));
+        Ok(Origin::new("backup", position.version, None))
     }
-    let dir = StoppedDir::open(path, key)?;
-    #[cfg(feature = "raft")]
-    if let Some((oldest, left_out)) = proposer_raft::replay_stopped(&dir, replica, decode, at)? {
-        return Ok(origin("member", oldest, Some(left_out)));
+}
+
+impl Origin {
+    const fn new(kind: &'static str, oldest: Version, left_out: Option<u64>) -> Self {
+        Self {
+            kind,
+            oldest,
+            left_out,
+        }
     }
-    Ok(origin(
-        "journal",
-        dir.replay_journal(replica, decode, at)?,
-        None,
-    ))
+}
+
+fn load<S: Schema>(
+    read: impl FnOnce(&Replica, Decode) -> Replayed,
+) -> (Replayed, Snapshot<S>, DroppedFields) {
+    offline::load_inspected(dropped_from_record, read)
 }
 
 fn advise(error: &StartError, reached: Version) -> String {
@@ -98,9 +150,8 @@ fn advise(error: &StartError, reached: Version) -> String {
             source: RestoreError::MissingKey,
             ..
         } => format!("{error} (`--key-file`)"),
-        StartError::Restore { .. } => error.to_string(),
         _ if reached > Version::ZERO => {
-            format!("{error}\n`export --at {reached}` salvages the state before that")
+            format!("{error}\n`export --at {reached}` salvages the state up to that version")
         }
         _ => error.to_string(),
     }

@@ -1,24 +1,19 @@
 //! The work on each table, without its type.
 
-use std::io::Write as _;
-use std::sync::Arc;
-use std::time::SystemTime;
 use std::{iter, thread};
 
-use proposer::Version;
 use proposer::ahead::Ahead;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use store_core::{AnyObject as _, Meta, Object, Query, Schema, Snapshot, TypeVisitor, offline};
+use store_core::{AnyObject as _, Object, Query, Schema, Snapshot, TypeVisitor, offline};
 
 use crate::Result;
-use crate::format::{GUARD, Line, VALUE_BYTES_MAX};
-use crate::json::{Derived, Encoded, Form, check_fields};
+use crate::format::{LISTED_MAX, Line};
+use crate::json::{Derived, Encoded, Form};
+use crate::lines::{self, Imported, Lines, Stamp};
 
 /// A thread converts about this many bytes at a time.
 pub(crate) const JOB_BYTES: usize = 1 << 20;
-/// Lists of flaws and of edits end after this many.
-pub(crate) const LISTED_MAX: usize = 100;
 
 type Export<S> = fn(&Snapshot<S>, &mut dyn FnMut(Lines) -> Result) -> Result;
 type Flaws<S> = fn(&Snapshot<S>, &mut dyn FnMut(&[u8], String));
@@ -31,29 +26,6 @@ pub(crate) struct Table<S: Schema> {
     pub(crate) export: Export<S>,
     pub(crate) import: fn(&Line<'_>, &Stamp) -> Result<Imported<S>>,
     flaws: Flaws<S>,
-}
-
-/// The lines of consecutive objects.
-pub(crate) struct Lines {
-    pub(crate) text: Vec<u8>,
-    pub(crate) objects: usize,
-    /// The sum of their fingerprints.
-    pub(crate) sum: u64,
-}
-
-/// The version and the time for edited objects.
-pub(crate) struct Stamp {
-    /// The version of the export. An object from a later export counts as edited.
-    pub(crate) exported: Version,
-    pub(crate) version: Version,
-    pub(crate) now: SystemTime,
-}
-
-pub(crate) struct Imported<S: Schema> {
-    pub(crate) object: S::Any,
-    pub(crate) fingerprint: u64,
-    /// Its name, if it is edited or new.
-    pub(crate) edited: Option<String>,
 }
 
 impl<S: Schema> Table<S> {
@@ -117,7 +89,7 @@ impl<S: Schema> Table<S> {
                     .sum()
             },
             export: export::<S, O, F>,
-            import: import::<S, O, F>,
+            import: lines::read::<S, O, F>,
             flaws: offline::flaws::<S, O>,
         }
     }
@@ -148,85 +120,10 @@ fn export<S: Schema, O: Object, F: Form<O>>(
             bytes += object.encoded_len();
             objects.push(object);
         }
-        (!objects.is_empty()).then_some(move || lines::<O, F>(&objects))
+        (!objects.is_empty()).then_some(move || lines::write::<O, F>(&objects))
     });
     thread::scope(|scope| {
         let mut ahead = Ahead::new(scope, 0);
         iter::from_fn(|| ahead.next_of(&mut jobs)).try_for_each(|lines| take(lines?))
-    })
-}
-
-fn lines<O: Object, F: Form<O>>(objects: &[&Arc<O>]) -> Result<Lines> {
-    let (head, mut text, mut sum) = (
-        format!(
-            r#"{{"table":{},"object":"#,
-            serde_json::to_string(O::TABLE)?
-        ),
-        Vec::new(),
-        0_u64,
-    );
-    for object in objects {
-        let failed = |error| {
-            format!(
-                "JSON cannot represent {} exactly: {error}. Change that object, or export other tables with `--table`",
-                offline::name::<O>(object)
-            )
-        };
-        sum = sum.wrapping_add(line::<O, F>(&head, object, &mut text).map_err(failed)?);
-    }
-    Ok(Lines {
-        text,
-        objects: objects.len(),
-        sum,
-    })
-}
-
-/// Appends the line of an object, if an import would get the same object from it. Returns its fingerprint.
-fn line<O: Object, F: Form<O>>(head: &str, object: &O, out: &mut Vec<u8>) -> Result<u64> {
-    let start = out.len();
-    out.extend(head.as_bytes());
-    let has_large = F::write(object, out)?;
-    if !offline::are_equal(
-        object,
-        &F::read(str::from_utf8(&out[start + head.len()..])?)?,
-    ) {
-        return Err("a value would change, such as a float that is not finite".into());
-    }
-    if has_large {
-        write!(out, r#","guard":{GUARD}"#)?;
-    }
-    let hash = offline::fingerprint(object);
-    writeln!(out, r#","hash":"{hash:016x}"}}"#)?;
-    if out.len() - start > VALUE_BYTES_MAX {
-        return Err(format!("its line would exceed {} MiB", VALUE_BYTES_MAX >> 20).into());
-    }
-    Ok(hash)
-}
-
-fn import<S: Schema, O: Object, F: Form<O>>(line: &Line<'_>, stamp: &Stamp) -> Result<Imported<S>> {
-    if line.guard.is_some_and(|guard| guard != GUARD) {
-        return Err("a tool has rounded the large integers of this object; edit the export with jq 1.7 or later, or with a text editor".into());
-    }
-    let given = line.object.get();
-    let (mut object, mut kept) = (F::read(given)?, Vec::with_capacity(given.len()));
-    F::write(&object, &mut kept)?;
-    check_fields(given.as_bytes(), &kept)?;
-    // The fingerprint needs the encoding.
-    let mut stored = offline::stored::<S, O>(&object)?;
-    let (fingerprint, meta) = (offline::fingerprint(&object), object.meta());
-    let is_edited = line.hash.map(|hash| u64::from_str_radix(hash, 16)) != Some(Ok(fingerprint))
-        || meta.version > stamp.exported;
-    if is_edited {
-        object.set_meta(Meta {
-            version: stamp.version,
-            created: meta.created.or(Some(stamp.now)),
-            updated: Some(stamp.now),
-        });
-        stored = offline::stored::<S, O>(&object)?;
-    }
-    Ok(Imported {
-        object: stored,
-        fingerprint,
-        edited: is_edited.then(|| offline::name(&object)),
     })
 }

@@ -1,13 +1,19 @@
 //! Splits a file into JSON values, each on one line or several. It only counts brackets; `serde_json` finds the errors.
 
-use std::io::{BufRead, Read as _};
+use std::io::{BufRead, Chain, Cursor, Read as _};
+
+use proposer::backup;
 
 use crate::Result;
 use crate::format::VALUE_BYTES_MAX;
 
+/// This many bytes show the kind of a file.
+const MAGIC_BYTES: u64 = 8;
+
 pub(crate) struct Values<R> {
-    from: R,
+    from: Chain<Cursor<Vec<u8>>, R>,
     lines: usize,
+    bytes_max: usize,
 }
 
 pub(crate) struct Value {
@@ -17,22 +23,37 @@ pub(crate) struct Value {
 }
 
 impl<R: BufRead> Values<R> {
-    pub(crate) fn new(mut from: R) -> Result<Self> {
-        match from.fill_buf()? {
-            [0xef, 0xbb, 0xbf, ..] => from.consume(3),
+    /// A value may have twice the size of a payload, which is enough for its base64.
+    pub(crate) fn new(mut from: R, payload_bytes_max: usize) -> Result<Self> {
+        let mut begin = Vec::new();
+        // A pipe may deliver them one by one.
+        (&mut from).take(MAGIC_BYTES).read_to_end(&mut begin)?;
+        match &*begin {
+            [0xef, 0xbb, 0xbf, ..] => drop(begin.drain(..3)),
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
                 return Err("it is in UTF-16; save it as UTF-8".into());
             }
-            _ => {}
+            b"STATEHSE" | b"STATEBAK" => {
+                return Err(
+                    "it is a backup, which needs no import; restore it, or `export` it to edit it"
+                        .into(),
+                );
+            }
+            [b'{', ..] => {}
+            other => backup::other_file(other).map_or(Ok(()), Err)?,
         }
-        Ok(Self { from, lines: 0 })
+        Ok(Self {
+            from: Cursor::new(begin).chain(from),
+            lines: 0,
+            bytes_max: VALUE_BYTES_MAX.max(payload_bytes_max.saturating_mul(2)),
+        })
     }
 
     pub(crate) fn next(&mut self) -> Result<Option<Value>> {
         let (mut text, mut line, mut depth) = (Vec::new(), self.lines + 1, 0);
         loop {
             let start = text.len();
-            let room = VALUE_BYTES_MAX + 1 - start;
+            let room = self.bytes_max.saturating_add(1) - start;
             if (&mut self.from)
                 .take(room as u64)
                 .read_until(b'\n', &mut text)?
@@ -41,10 +62,11 @@ impl<R: BufRead> Values<R> {
                 return Ok((start > 0).then_some(Value { line, text }));
             }
             self.lines += 1;
-            if text.len() > VALUE_BYTES_MAX {
+            if text.len() > self.bytes_max {
                 return Err(format!(
-                    "line {line}: the value lacks a closing bracket, or exceeds {} MiB",
-                    VALUE_BYTES_MAX >> 20
+                    "line {line}: the value lacks a closing bracket, or exceeds {} MiB; if your log takes such objects, give \
+                     `--payload-bytes-max` its limit",
+                    self.bytes_max >> 20
                 )
                 .into());
             }

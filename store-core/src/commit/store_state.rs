@@ -36,9 +36,11 @@ use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
 use crate::commit::writer_lock::{WriterGuard, WriterLock};
 use crate::saved;
+use crate::saved::loaded::Keep;
 use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
+use crate::schema::codec::Record;
 use crate::schema::event::Event;
 use crate::schema::read_back::only_reorders;
 use crate::schema::tables::Tables;
@@ -499,6 +501,47 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn restore(&self, from: &mut dyn std::io::Read) -> Result<LogPosition, RestoreError> {
+        self.restore_inspected(from, &|_, _| {})
+    }
+
+    fn new_epoch_after(&self, last: LogPosition) -> Option<Change<Changes<S>>> {
+        Some(Change {
+            version: self.options.leap(last.version, Version::ZERO)?,
+            epoch: self.options.epoch_after(last.epoch),
+            payload: Vec::new().into(),
+        })
+    }
+
+    fn read_backup(&self, from: &mut dyn std::io::Read) -> Result<FirstState, RestoreError> {
+        let (origin, tables) =
+            saved::load::<S>(from, &mut |_| {}, &|it, _| Ok(it), Tables::filled)?;
+        let passed = self.options.passed_term(origin);
+        let passed = passed.ok_or_else(|| saved::too_large(origin.version))?;
+        let position = LogPosition {
+            // The position has no term yet, so the version carries it into a backup of this state.
+            version: Version::new(passed.get()),
+            epoch: self.options.epoch_after(origin.epoch),
+            ..LogPosition::default()
+        };
+        let state = Snapshot::new(Arc::new(Root { position, tables }));
+        let first = FirstState::new(origin, move |out| {
+            saved::save(&state, &Unchecked::default(), out, &mut |_| {}).map(drop)
+        });
+        Ok(first.after_term(passed))
+    }
+}
+
+impl<S: Schema> StoreState<S> {
+    pub(crate) fn committed_version(&self) -> Version {
+        self.committed.load_shared().position.version
+    }
+
+    /// Does the work of [`Replica::restore`]. `inspect` gets each decoded object with its record.
+    pub(crate) fn restore_inspected(
+        &self,
+        from: &mut dyn std::io::Read,
+        inspect: &(dyn Fn(&S::Any, &Record<'_>) + Sync),
+    ) -> Result<LogPosition, RestoreError> {
         let fill = if self.is_recovering() {
             Tables::filled_despite_conflicts
         } else {
@@ -506,14 +549,17 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         };
         let before = self.committed.load_shared();
         let has_objects = before.tables.objects() > 0;
-        let keep = |object| {
+        let keep: Keep<'_, S> = &|object, record| {
+            if let Some(record) = record {
+                inspect(&object, record);
+            }
             Ok(if has_objects {
                 before.tables.deduplicate(object)
             } else {
                 object
             })
         };
-        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, &keep, fill)?;
+        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, keep, fill)?;
         drop(before);
         let mut after = self.after_step();
         let serial = lock(&self.committing);
@@ -547,37 +593,6 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
             self.size.count(growth);
         });
         Ok(position)
-    }
-
-    fn new_epoch_after(&self, last: LogPosition) -> Option<Change<Changes<S>>> {
-        Some(Change {
-            version: self.options.leap(last.version, Version::ZERO)?,
-            epoch: self.options.epoch_after(last.epoch),
-            payload: Vec::new().into(),
-        })
-    }
-
-    fn read_backup(&self, from: &mut dyn std::io::Read) -> Result<FirstState, RestoreError> {
-        let (origin, tables) = saved::load::<S>(from, &mut |_| {}, &Ok, Tables::filled)?;
-        let passed = self.options.passed_term(origin);
-        let passed = passed.ok_or_else(|| saved::too_large(origin.version))?;
-        let position = LogPosition {
-            // The position has no term yet, so the version carries it into a backup of this state.
-            version: Version::new(passed.get()),
-            epoch: self.options.epoch_after(origin.epoch),
-            ..LogPosition::default()
-        };
-        let state = Snapshot::new(Arc::new(Root { position, tables }));
-        let first = FirstState::new(origin, move |out| {
-            saved::save(&state, &Unchecked::default(), out, &mut |_| {}).map(drop)
-        });
-        Ok(first.after_term(passed))
-    }
-}
-
-impl<S: Schema> StoreState<S> {
-    pub(crate) fn committed_version(&self) -> Version {
-        self.committed.load_shared().position.version
     }
 
     /// Begins to count the size of the state.

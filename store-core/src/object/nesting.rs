@@ -60,7 +60,7 @@ impl Nesting {
 }
 
 /// Returns the size of the first value without the values in it, and their number if it counts as a level. `None` if it is cut off.
-pub(super) fn head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
+pub(crate) fn head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
     let (&marker, rest) = bytes.split_first()?;
     let number = |size: usize| {
         let digits = rest.get(..size)?.iter();

@@ -8,6 +8,7 @@ use proposer::{Epoch, Key, RestoreError, Version, backup};
 
 use crate::saved::digest::Digest;
 use crate::saved::load;
+use crate::saved::loaded::Keep;
 use crate::saved::progress::Tell;
 use crate::schema::tables::Tables;
 use crate::schema::{Schema, read_back};
@@ -94,8 +95,8 @@ pub(crate) fn read_backup<S: Schema>(
     tell: Tell<'_>,
 ) -> Result<(Root<S>, bool), RestoreError> {
     backup::read(from, key, |saved| {
-        let keep = |object| Ok(current.deduplicate(as_logged::<S>(&object)?));
-        let (position, tables) = load::<S>(saved, tell, &keep, Tables::filled)?;
+        let keep: Keep<'_, S> = &|object, _| Ok(current.deduplicate(as_logged::<S>(&object)?));
+        let (position, tables) = load::<S>(saved, tell, keep, Tables::filled)?;
         Ok(Root { position, tables })
     })
 }

@@ -9,9 +9,13 @@ use crate::schema::codec::{Record, unknown_table_of_record};
 use crate::schema::originals::{Original, Originals};
 use crate::schema::{AnyObject as _, Schema};
 
-/// Returns the object to keep in place of a decoded one. It runs on the thread that has decoded it, which then reuses the freed memory.
-pub(crate) type Keep<'a, S> =
-    &'a (dyn Fn(<S as Schema>::Any) -> Result<<S as Schema>::Any, RestoreError> + Sync);
+/// Returns the object to keep in place of a decoded one. It also gets the object's record, unless the schema has an encoding of its own.
+///
+/// It runs on the thread that has decoded the object, which then reuses the freed memory.
+pub(crate) type Keep<'a, S> = &'a (
+        dyn Fn(<S as Schema>::Any, Option<&Record<'_>>) -> Result<<S as Schema>::Any, RestoreError>
+            + Sync
+    );
 
 pub(super) struct Loaded<S: Schema> {
     /// The objects of each kind.
@@ -96,12 +100,13 @@ impl<S: Schema> Loaded<S> {
             &older
         };
         let object = readable.decode::<S>()?;
+        let object = object.map(|it| keep(it, Some(readable))).transpose()?;
         let original = if newer.format < kind.format {
             newer
         } else {
             older
         };
-        self.add(Decoded::of(object.map(keep).transpose()?, Some(original)));
+        self.add(Decoded::of(object, Some(original)));
         Ok(())
     }
 
@@ -155,10 +160,9 @@ pub(super) fn decode_frame<S: Schema>(
                         .into()
                     })
                 })?;
-                Decoded::of(
-                    object.map(keep).transpose()?,
-                    peeked.map(|(record, _)| record),
-                )
+                let record = peeked.map(|(record, _)| record);
+                let kept = object.map(|it| keep(it, record.as_ref())).transpose()?;
+                Decoded::of(kept, record)
             }
         });
     }

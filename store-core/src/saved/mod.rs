@@ -12,12 +12,12 @@
 
 pub(crate) mod check;
 pub(crate) mod digest;
-mod loaded;
+pub(crate) mod loaded;
 pub(crate) mod progress;
 pub(crate) mod unchecked;
 
 use std::any::Any;
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead as _, Read, Write};
 use std::{iter, thread};
 
 use proposer::ahead::Ahead;
@@ -250,6 +250,34 @@ pub(crate) fn load<S: Schema>(
         objects_total: Some(objects),
     });
     Ok((position, tables))
+}
+
+/// Verifies the checksums of a saved state, and decodes nothing.
+///
+/// # Errors
+/// If it is damaged.
+pub(crate) fn verify(from: &mut dyn Read) -> Result<(), RestoreError> {
+    let mut buffered = io::BufReader::new(from);
+    let mut from = CountingReader {
+        from: &mut buffered,
+        offset: 0,
+    };
+    read_header(&mut from)?;
+    loop {
+        while read_frame(&mut from)?.is_some() {}
+        let (start, count) = (from.offset, from.array::<8>()?);
+        if crc32fast::hash(&count) != from.u32()? {
+            return Err(damaged(start, "the checksum of its end is wrong"));
+        }
+        let offset = from.offset;
+        if buffered.fill_buf()?.is_empty() {
+            return Ok(());
+        }
+        from = CountingReader {
+            from: &mut buffered,
+            offset,
+        };
+    }
 }
 
 /// Reads frames of records, and their end. `decode` may run on other threads. `add` gets its results in order, and returns the number of

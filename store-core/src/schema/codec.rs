@@ -312,12 +312,27 @@ pub(crate) fn read_record<S: Schema>(bytes: &mut &[u8]) -> Result<Option<S::Any>
 /// Returns the original of each change that was decoded from `bytes`. Empty if none has one, or the schema has an encoding of its own.
 pub(crate) fn originals<S: Schema>(
     changes: &[Event<S>],
-    mut bytes: &[u8],
+    bytes: &[u8],
 ) -> Vec<Option<Arc<Original>>> {
     let has_older_formats = |change: &Event<S>| kind_of::<S>(change.object()).format > 1;
     if !changes.iter().any(has_older_formats) {
         return Vec::new();
     }
+    let mut originals = Vec::with_capacity(changes.len());
+    for (change, record) in changes.iter().zip(records(changes, bytes)) {
+        originals.push(record.and_then(|record| record.to_original::<S>(change.object())));
+    }
+    if originals.iter().all(Option::is_none) {
+        return Vec::new();
+    }
+    originals
+}
+
+/// Returns the record of each change that was decoded from `bytes`, unless the change is in an encoding of the schema's own.
+pub(crate) fn records<'a, S: Schema>(
+    changes: &[Event<S>],
+    mut bytes: &'a [u8],
+) -> Vec<Option<Record<'a>>> {
     let (mut placed, mut others) = (Vec::new(), Vec::new());
     // The bytes of a base with an encoding of its own may look like a change, but name no table.
     while let Ok(entry) = Entry::read::<S>(&mut bytes)
@@ -331,14 +346,7 @@ pub(crate) fn originals<S: Schema>(
     }
     // Changes in the encoding of a base have no records.
     others.resize_with(changes.len().saturating_sub(placed.len()), Option::default);
-    let mut originals = Vec::with_capacity(changes.len());
-    for (at, record) in (0..changes.len()).zip(arrange(placed, others)) {
-        originals.push(record.and_then(|record| record.to_original::<S>(changes[at].object())));
-    }
-    if originals.iter().all(Option::is_none) {
-        return Vec::new();
-    }
-    originals
+    arrange(placed, others)
 }
 
 /// Returns the table to which release 0.1.0 gave this number.

@@ -7,12 +7,14 @@ use std::{iter, thread};
 
 use proposer::LogPosition;
 use proposer::ahead::Ahead;
+use serde_json::value::RawValue;
 use store_core::{AnyObject as _, Schema, offline};
 
 use crate::Result;
-use crate::format::{End, FORMAT, Header, Line};
+use crate::format::{End, FORMAT, Header, LISTED_MAX, Line};
+use crate::lines::{Imported, Stamp};
 use crate::progress::Progress;
-use crate::tables::{Imported, JOB_BYTES, LISTED_MAX, Stamp, Table};
+use crate::tables::{JOB_BYTES, Table};
 use crate::values::{Value, Values};
 
 pub(super) struct Content<S: Schema> {
@@ -42,9 +44,10 @@ impl<S: Schema> Content<S> {
     pub(super) fn read(
         from: impl BufRead,
         tables: &[Table<S>],
+        payload_bytes_max: usize,
         progress: &Progress,
     ) -> Result<Self> {
-        let mut values = Values::new(from)?;
+        let mut values = Values::new(from, payload_bytes_max)?;
         let first = values
             .next()?
             .ok_or("it is empty; check that `export` has succeeded")?;
@@ -56,6 +59,7 @@ impl<S: Schema> Content<S> {
             exported: position.version,
             version: fork.version,
             now: SystemTime::now(),
+            payload_bytes_max,
         };
         let mut content = Self {
             header,
@@ -123,11 +127,14 @@ impl<S: Schema> Content<S> {
 
 fn read_header<S: Schema>(text: &[u8], tables: &[Table<S>]) -> Result<Header> {
     let first: serde_json::Value = serde_json::from_slice(text).unwrap_or_default();
-    match first["export"].as_u64() {
-None => return Err("this is not the header of a complete export; export without `--table`, and keep the first line".into()),
-Some(format) if format != u64::from(FORMAT) => return Err(format!("the export has format {format}; import it with the release that wrote it").into()),
-Some(_) => {}
-}
+    let format = first["export"].as_u64().ok_or(
+        "this is not the header of a complete export; export without `--table`, keep the first line first, and do not join the lines \
+         into an array",
+    )?;
+    if format != u64::from(FORMAT) {
+        let advice = "import it with the release that wrote it";
+        return Err(format!("the export has format {format}; {advice}").into());
+    }
     let header: Header = serde_json::from_slice(text)?;
     for (name, listed) in header
         .tables
@@ -155,8 +162,9 @@ fn parse<S: Schema>(value: &Value, tables: &[Table<S>], stamp: &Stamp) -> Result
     (table.import)(&line, stamp)
         .map(Parsed::Object)
         .map_err(|error| {
-            let before =
-                &value.text[..line.object.get().as_ptr().addr() - value.text.as_ptr().addr()];
+            let offset =
+                |object: &RawValue| object.get().as_ptr().addr() - value.text.as_ptr().addr();
+            let before = &value.text[..line.object.map_or(0, offset)];
             located(
                 value.line + before.split(|byte| *byte == b'\n').count() - 1,
                 &*error,

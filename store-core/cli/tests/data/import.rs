@@ -3,9 +3,11 @@
 use std::fs;
 use std::process::Command;
 
+use clap::Parser as _;
 use proposer::testing::for_each_seed;
 use proposer::testing::power_loss::{Run, simulate};
 use proposer_testing::{Need, is_linux_or_skip, skip};
+use store_cli::DataCommand;
 use store_core::{Query, Read as _, TransactionError, UpdateError, Watch};
 
 use crate::support::*;
@@ -260,4 +262,78 @@ fn a_power_loss_leaves_a_whole_backup_or_none() {
             simulate(seed, 10, program);
         });
     }
+}
+
+#[test]
+fn another_kind_of_file_is_named() {
+    let site = Site::new();
+    site.import::<Tables>(EXPORT).unwrap();
+    let backup = fs::read(site.path("new.backup")).unwrap();
+    assert_has(
+        &site.run::<Tables>("check in.jsonl").unwrap_err(),
+        "not a backup: it is an export",
+    );
+    assert_has(
+        &site.import::<Tables>(backup).unwrap_err(),
+        "it is a backup",
+    );
+    for (file, what) in [
+        (&b"\x1f\x8b\x08\0"[..], "compressed with gzip"),
+        (b"age-encryption.org/v1\n", "encrypted with age"),
+        (b"-----BEGIN AGE ENCRYPTED FILE-----\n", "`age --armor`"),
+    ] {
+        assert_has(&site.import::<Tables>(file).unwrap_err(), what);
+        assert_has(&site.run::<Tables>("export in.jsonl").unwrap_err(), what);
+    }
+}
+
+/// Its object is as it was at its version, so it keeps that version.
+#[test]
+fn a_line_from_an_older_export_is_noticed() {
+    let site = Site::new();
+    let store = site.journal();
+    fill(&store);
+    let job = |export: &str| export.lines().nth(4).unwrap().to_owned();
+    let old = job(&site.export(&store).unwrap());
+    add(&store, 1, "bee");
+    let new = site.export(&store).unwrap();
+    let summary = site.import::<Tables>(new.replace(&job(&new), &old));
+    assert_has(&summary.unwrap(), "some lines come from another export");
+}
+
+#[test]
+fn a_dash_means_standard_input() {
+    const NAME: &str = "import::a_dash_means_standard_input";
+    if let Ok(line) = std::env::var("DATA_COMMAND") {
+        DataCommand::parse_from(line.split(' ')).run_and_exit::<Tables>();
+    }
+    let site = Site::new();
+    fs::write(site.path("all"), EXPORT).unwrap();
+    let run = |line: &str, input: &str| {
+        let mut program = Command::new(std::env::current_exe().unwrap());
+        program
+            .args(["--exact", NAME, "--nocapture"])
+            .env("DATA_COMMAND", line);
+        let input = fs::File::open(site.path(input)).unwrap();
+        let output = program
+            .current_dir(site.path(""))
+            .stdin(input)
+            .output()
+            .unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    assert_has(&run("jobs import - backup", "all"), "wrote backup");
+    assert_has(&run("jobs export -", "backup"), EXPORT);
+    assert_has(
+        &run("jobs check -", "all"),
+        "error: standard input: this is not a backup",
+    );
+    assert_has(
+        &run("jobs import all -", "all"),
+        "name a file for the backup",
+    );
+    assert_has(
+        &run("jobs check - --key-file -", "all"),
+        "both the data and the key",
+    );
 }

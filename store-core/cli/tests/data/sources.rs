@@ -6,7 +6,6 @@ use std::sync::Arc;
 use proposer::testing::for_each_seed;
 use proposer::testing::power_loss::{Run, simulate};
 use proposer::{Journal, JournalOptions, Key};
-use proposer_raft::RaftBuilder;
 use proposer_raft::testing::TestCluster;
 use proposer_testing::is_linux_or_skip;
 use serde::{Deserialize, Serialize};
@@ -138,8 +137,15 @@ fn a_member_leaves_out_an_entry_until_it_is_committed() {
         ),
     );
 
+    let report = check();
+    let ended = report
+        .lines()
+        .find_map(|line| line.strip_prefix("cluster:"));
+    let ended = ended.unwrap().trim().parse().unwrap();
     let alone = cluster
-        .restart_with(leader.id, RaftBuilder::force_new_cluster)
+        .restart_with(leader.id, |it| {
+            it.force_new_cluster_from(leader.id, ended).join()
+        })
         .unwrap();
     add(&alone.store, 9, "dog");
     cluster.stop(leader.id);

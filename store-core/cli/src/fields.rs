@@ -1,0 +1,163 @@
+//! Finds the fields of an encoded object that its type drops, in JSON and in `MessagePack`.
+//!
+//! serde ignores unknown fields, and no hook sees those of a flattened struct or a tagged enum. So a field is a suspect if the object lacks
+//! it when it is written again. A known field can be missing, too: it may have an alias, or be left out while it is empty. An experiment
+//! decides: **a field is dropped if the object is the same with another value in it.**
+
+mod json;
+mod messagepack;
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::ops::Range;
+
+use store_core::offline::{self, Recode};
+
+use crate::Result;
+
+/// A path shows at most this many characters of each name.
+const NAME_CHARS_MAX: usize = 60;
+
+/// A field, or an item of a list that has further parts. It follows its parent in the list of an object's parts.
+struct Part<'a> {
+    parent: Option<usize>,
+    step: Step<'a>,
+    value: Range<usize>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Step<'a> {
+    Name(&'a [u8]),
+    /// The encoded key of a map, if it is no text.
+    Key(&'a [u8]),
+    Item(usize),
+}
+
+/// Returns the paths of the fields that `stored` has, and loses on its way to `kept`. A field without a value loses nothing.
+pub(crate) fn dropped_from_record(
+    stored: &[u8],
+    kept: &[u8],
+    recode: Recode<'_>,
+) -> BTreeSet<String> {
+    let experiment = Experiment {
+        given: stored,
+        parts: &messagepack::parts(stored),
+        other_value: b"\xa2\0?",
+        is_same: &|bytes| recode(bytes).is_some_and(|it| offline::are_equal_bytes(&it, kept)),
+    };
+    experiment.dropped(&messagepack::parts(kept))
+}
+
+/// Fails if the JSON `given` loses a field on its way to `kept`. `is_same` says whether a text is read as the same object.
+pub(crate) fn check_json(given: &[u8], kept: &[u8], is_same: &dyn Fn(&[u8]) -> bool) -> Result {
+    if given == kept {
+        return Ok(());
+    }
+    let (parts, mut seen) = (&json::parts(given)?, HashSet::new());
+    if let Some(second) = parts
+        .iter()
+        .position(|it| !seen.insert((it.parent, it.step)))
+    {
+        return Err(format!("the key `{}` occurs twice; remove one", path(parts, second)).into());
+    }
+    let experiment = Experiment {
+        given,
+        parts,
+        other_value: br#""\u0000?""#,
+        is_same,
+    };
+    match experiment.dropped(&json::parts(kept)?).first() {
+        Some(path) => Err(format!(
+            "the table does not store the field `{path}`; correct its name, or remove it"
+        )
+        .into()),
+        None => Ok(()),
+    }
+}
+
+struct Experiment<'a> {
+    given: &'a [u8],
+    parts: &'a [Part<'a>],
+    /// An encoded text. A known field either refuses it, or changes.
+    other_value: &'a [u8],
+    is_same: &'a dyn Fn(&[u8]) -> bool,
+}
+
+impl Experiment<'_> {
+    fn dropped(&self, kept: &[Part<'_>]) -> BTreeSet<String> {
+        let (mut suspects, mut dropped) = (self.suspects(kept), BTreeSet::new());
+        while !suspects.is_empty() {
+            // One experiment cannot replace both a field and a part of it.
+            let mut end = 0;
+            let (outer, inner): (Vec<_>, Vec<_>) = suspects.iter().partition(|at| {
+                let value = &self.parts[**at].value;
+                let is_outer = value.start >= end;
+                end = end.max(value.end);
+                is_outer
+            });
+            self.find_dropped(&outer, &mut dropped);
+            suspects = inner;
+            suspects.retain(|at| !ancestors(self.parts, *at).any(|it| dropped.contains(&it)));
+        }
+        dropped.iter().map(|at| path(self.parts, *at)).collect()
+    }
+
+    /// Returns the fields that have no counterpart. Within a field that has another name now, any field of the same name is one.
+    fn suspects(&self, kept: &[Part<'_>]) -> Vec<usize> {
+        let places = kept.iter().enumerate();
+        let places: HashMap<_, _> = places.map(|(at, it)| ((it.parent, it.step), at)).collect();
+        let steps: HashSet<_> = kept.iter().map(|it| it.step).collect();
+        let (mut counterparts, mut suspects) = (Vec::<Option<usize>>::new(), Vec::new());
+        for (at, part) in self.parts.iter().enumerate() {
+            let parent = part
+                .parent
+                .map_or(Some(None), |it| counterparts[it].map(Some));
+            let counterpart = parent.and_then(|parent| places.get(&(parent, part.step)).copied());
+            let has_moved = parent.is_none() && steps.contains(&part.step);
+            if counterpart.is_none() && !has_moved && matches!(part.step, Step::Name(_)) {
+                suspects.push(at);
+            }
+            counterparts.push(counterpart);
+        }
+        suspects
+    }
+
+    /// Usually all suspects are dropped, which one experiment shows. Otherwise it tries each half.
+    fn find_dropped(&self, suspects: &[usize], dropped: &mut BTreeSet<usize>) {
+        let (mut changed, mut end) = (Vec::with_capacity(self.given.len()), 0);
+        for value in suspects.iter().map(|at| &self.parts[*at].value) {
+            changed.extend(&self.given[end..value.start]);
+            changed.extend(self.other_value);
+            end = value.end;
+        }
+        changed.extend(&self.given[end..]);
+        if (self.is_same)(&changed) {
+            dropped.extend(suspects);
+        } else if suspects.len() > 1 {
+            drop(changed);
+            let (first, second) = suspects.split_at(suspects.len() / 2);
+            self.find_dropped(first, dropped);
+            self.find_dropped(second, dropped);
+        }
+    }
+}
+
+/// Returns a part, its parent, and so on.
+fn ancestors(parts: &[Part<'_>], at: usize) -> impl Iterator<Item = usize> {
+    std::iter::successors(Some(at), |at| parts[*at].parent)
+}
+
+/// Returns the names that lead to a part. The items of a list share its path.
+fn path(parts: &[Part<'_>], at: usize) -> String {
+    let names = ancestors(parts, at).filter_map(|at| match parts[at].step {
+        Step::Name(name) => {
+            let name = String::from_utf8_lossy(&name[..name.len().min(4 * NAME_CHARS_MAX)]);
+            let name = name.replace(char::is_control, "\u{fffd}");
+            Some(name.chars().take(NAME_CHARS_MAX).collect())
+        }
+        Step::Key(_) => Some("*".to_owned()),
+        Step::Item(_) => None,
+    });
+    let mut names: Vec<String> = names.collect();
+    names.reverse();
+    names.join(".")
+}

@@ -1,0 +1,158 @@
+//! Turns objects into the lines of an export, and lines into objects.
+
+use std::io::Write as _;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use proposer::Version;
+use store_core::{Event, Meta, Object, Schema, offline};
+
+use crate::Result;
+use crate::fields::check_json;
+use crate::format::{GUARD, Line, VALUE_BYTES_MAX};
+use crate::json::{Encoded, Form, Numbers};
+
+const TOOLS: &str = "edit the export with jq 1.7 or later, or with a text editor";
+
+/// The lines of consecutive objects.
+#[derive(Default)]
+pub(crate) struct Lines {
+    pub(crate) text: Vec<u8>,
+    pub(crate) objects: usize,
+    /// The sum of their fingerprints.
+    pub(crate) sum: u64,
+    /// The objects that JSON cannot represent: the number of lines before each, and its name with the reason.
+    pub(crate) encoded: Vec<(usize, String)>,
+}
+
+/// What an import does with edited objects.
+pub(crate) struct Stamp {
+    /// The version of the export. An object from a later export counts as edited.
+    pub(crate) exported: Version,
+    pub(crate) version: Version,
+    pub(crate) now: SystemTime,
+    /// The limit of a transaction. A store could not even delete a larger object.
+    pub(crate) payload_bytes_max: usize,
+}
+
+pub(crate) struct Imported<S: Schema> {
+    pub(crate) object: S::Any,
+    pub(crate) fingerprint: u64,
+    /// Its name, if it is edited or new.
+    pub(crate) edited: Option<String>,
+}
+
+pub(crate) fn write<O: Object, F: Form<O>>(objects: &[&Arc<O>]) -> Result<Lines> {
+    let head = format!(r#"{{"table":{},"#, serde_json::to_string(O::TABLE)?);
+    let mut lines = Lines::default();
+    for object in objects.iter().map(|it| &***it) {
+        let out = &mut lines.text;
+        let line = out.len();
+        out.extend(head.as_bytes());
+        if let Err(error) = write_json::<O, F>(object, line, out) {
+            out.truncate(line + head.len());
+            out.extend(br#""base64":"#);
+            Encoded::write(object, out, &mut Numbers::default())?;
+            let note = format!("{}: {error}", offline::name(object));
+            lines.encoded.push((lines.objects, note));
+        }
+        let hash = offline::fingerprint(object);
+        writeln!(out, r#","hash":"{hash:016x}"}}"#)?;
+        (lines.objects, lines.sum) = (lines.objects + 1, lines.sum.wrapping_add(hash));
+    }
+    Ok(lines)
+}
+
+/// Appends an object and its guards to the line that begins at `line`. Fails unless an import would get the same object from it.
+fn write_json<O: Object, F: Form<O>>(object: &O, line: usize, out: &mut Vec<u8>) -> Result {
+    /// More than the guards and the hash take.
+    const END_BYTES: usize = 100;
+    out.extend(br#""object":"#);
+    let (start, mut numbers) = (out.len(), Numbers::default());
+    F::write(object, out, &mut numbers)?;
+    if out.len() - line + END_BYTES > VALUE_BYTES_MAX {
+        return Err(format!("its line would exceed {} MiB", VALUE_BYTES_MAX >> 20).into());
+    }
+    if !offline::are_equal(object, &F::read(&out[start..])?) {
+        return Err("a value would change, such as a float that is not finite".into());
+    }
+    if numbers.has_large_integer {
+        write!(out, r#","guard":{GUARD}"#)?;
+    }
+    if numbers.has_whole_float {
+        let mut retyped = Vec::new();
+        numbers.retypes = true;
+        F::write(object, &mut retyped, &mut numbers)?;
+        if !is_read_as::<O, F>(&retyped, object) {
+            out.extend(br#","float_guard":1.0"#);
+        }
+    }
+    Ok(())
+}
+
+fn is_read_as<O: Object, F: Form<O>>(text: &[u8], object: &O) -> bool {
+    F::read(text).is_ok_and(|read| offline::are_equal(object, &read))
+}
+
+pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
+    line: &Line<'_>,
+    stamp: &Stamp,
+) -> Result<Imported<S>> {
+    if line.guard.is_some_and(|guard| guard != GUARD) {
+        return Err(
+            format!("a tool has rounded the large integers of this object; {TOOLS}").into(),
+        );
+    }
+    if line
+        .float_guard
+        .as_ref()
+        .is_some_and(|guard| !guard.is_f64())
+    {
+        return Err(format!(
+            "a tool has turned the whole floats of this object into integers; {TOOLS}"
+        )
+        .into());
+    }
+    let mut object = match (line.object, line.base64) {
+        (Some(given), None) => read_json::<O, F>(given.get().as_bytes())?,
+        (None, Some(given)) => Encoded::read(given.get().as_bytes())?,
+        _ => return Err("a line needs either `object` or `base64`".into()),
+    };
+    // The fingerprint needs the encoding.
+    let mut stored = offline::stored::<S, O>(&object)?;
+    let (fingerprint, meta) = (offline::fingerprint(&object), object.meta());
+    let is_edited = line.hash.map(|hash| u64::from_str_radix(hash, 16)) != Some(Ok(fingerprint))
+        || meta.version > stamp.exported;
+    if is_edited {
+        object.set_meta(Meta {
+            version: stamp.version,
+            created: meta.created.or(Some(stamp.now)),
+            updated: Some(stamp.now),
+        });
+        stored = offline::stored::<S, O>(&object)?;
+        let (bytes, max) = (
+            S::encoded_change_len(&Event::Deleted(stored.clone())),
+            stamp.payload_bytes_max,
+        );
+        if bytes > max {
+            return Err(format!(
+                "{} takes {bytes} bytes, but a transaction has at most {max}, so the store could neither change nor delete it; shorten it, \
+                 or give `--payload-bytes-max` the limit of your log",
+                offline::name(&object)
+            )
+            .into());
+        }
+    }
+    Ok(Imported {
+        object: stored,
+        fingerprint,
+        edited: is_edited.then(|| offline::name(&object)),
+    })
+}
+
+fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {
+    let (object, mut kept) = (F::read(given)?, Vec::with_capacity(given.len()));
+    F::write(&object, &mut kept, &mut Numbers::default())?;
+    check_json(given, &kept, &|text| is_read_as::<O, F>(text, &object))?;
+    Ok(object)
+}

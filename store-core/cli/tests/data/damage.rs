@@ -1,0 +1,316 @@
+//! Damages each file of a journal in turn, and does what the errors advise.
+//!
+//! The rule: the result has every transaction that the intact files can rebuild. If history is lost, no version or watch position is used
+//! again.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use proposer::testing::power_loss::{Run, simulate};
+use proposer::testing::{Random, for_each_seed};
+use proposer::{Journal, JournalOptions, Key, Loopback, StartError};
+use proposer_raft::testing::TestCluster;
+use proposer_testing::is_linux_or_skip;
+use store_core::{Changes, Digest, Position, Store, Watch};
+
+use crate::support::*;
+
+const COMMAND: &str = "cargo test --workspace --test data damage";
+
+type Log = Journal<Changes<Tables>>;
+
+/// A stopped journal that has compacted, and all its states.
+struct History {
+    site: Site,
+    key: Option<Key>,
+    files: BTreeMap<PathBuf, Vec<u8>>,
+    states: Vec<(Position, Digest)>,
+    /// A backup, and its version.
+    backup: (Vec<u8>, u64),
+}
+
+impl History {
+    fn new(random: &mut Random, key: Option<Key>) -> Self {
+        let site = Site::new();
+        fs::write(site.path("key"), [7; 32]).unwrap();
+        let (mut states, mut backup) = (Vec::new(), (Vec::new(), 0));
+        let (backed_up, restored) = (random.below(24), 12 + random.below(24));
+        for run in 0..3 {
+            let journal = Arc::new(open(&site.path("data"), key.as_ref()).unwrap());
+            let store = Store::new(Arc::clone(&journal)).unwrap();
+            for step in run * 8..(run + 1) * 8 {
+                if step == restored {
+                    let (other, mut saved) = (Store::new(Loopback::new()).unwrap(), Vec::new());
+                    fill(&other);
+                    other.save(&mut saved).unwrap();
+                    store.restore(&*saved).unwrap();
+                } else {
+                    add(&store, step as u64 % 5, &"w".repeat(1 + random.below(300)));
+                }
+                states.push((store.view().position(), store.view().digest()));
+                if step == backed_up {
+                    let (bytes, report) = store.backup().to_writer(Vec::new()).wait().unwrap();
+                    backup = (bytes, report.version.get());
+                }
+                if step == 10 {
+                    journal.compact_now().unwrap();
+                }
+            }
+            store.close();
+        }
+        let mut files = files(&site.path("data"));
+        files.retain(|path, _| !path.ends_with("lock") && !path.ends_with("reserve"));
+        files.retain(|path, _| !path.ends_with("data-key"));
+        Self {
+            site,
+            key,
+            files,
+            states,
+            backup,
+        }
+    }
+
+    fn last(&self) -> (Position, Digest) {
+        *self.states.last().unwrap()
+    }
+
+    /// Restores the directory, with another content for one file.
+    fn lay(&self, damaged: &Path, content: Option<&[u8]>) {
+        fs::remove_dir_all(self.site.path("data/log")).unwrap();
+        fs::create_dir(self.site.path("data/log")).unwrap();
+        _ = fs::remove_file(self.site.path("data/backup"));
+        _ = fs::remove_dir_all(self.site.path("new"));
+        for (path, bytes) in &self.files {
+            fs::write(path, bytes).unwrap();
+        }
+        content
+            .map_or_else(|| fs::remove_file(damaged), |it| fs::write(damaged, it))
+            .unwrap();
+    }
+
+    /// Returns the version that all other files rebuild, together with a backup of the version `reached`.
+    fn rebuilt_without(&self, damaged: &Path, mut reached: u64) -> u64 {
+        // The version before a log file follows its stamp, and the preamble of an encrypted one.
+        let at = if self.key.is_some() { 80 } else { 24 };
+        let mut log = Vec::new();
+        for (path, bytes) in &self.files {
+            let name = path.file_name().unwrap().to_str().unwrap();
+            if path.extension().is_some() {
+                log.push((
+                    path,
+                    u64::from_le_bytes(bytes[at..][..8].try_into().unwrap()),
+                ));
+            } else if let Some(version) = name.strip_prefix("state-").filter(|_| path != damaged) {
+                reached = reached.max(version.parse().unwrap());
+            }
+        }
+        let ends = log.iter().skip(1).map(|(_, before)| *before);
+        for ((path, before), end) in log.iter().zip(ends.chain([self.last().0.version.get()])) {
+            if *path != damaged && *before <= reached {
+                reached = reached.max(end);
+            }
+        }
+        reached
+    }
+
+    fn run(&self, command: &str) -> Result<String, String> {
+        let key = self.key.as_ref().map_or("", |_| " --key-file key");
+        self.site.run::<Tables>(&format!("{command} data{key}"))
+    }
+
+    /// Follows the advice of `export`. Returns `None` if it can salvage nothing.
+    fn export_and_restore(&self) -> Option<Store<Tables>> {
+        let export = match self.run("export") {
+            Ok(export) => export,
+            Err(advice) => {
+                let (version, _) = advice.split_once("`export --at ")?.1.split_once('`')?;
+                self.run(&format!("export --at {version}")).unwrap()
+            }
+        };
+        self.site.import::<Tables>(export).unwrap();
+        Some(self.site.restored("new.backup"))
+    }
+
+    /// Follows the advice of a start. Returns `None` if it can salvage nothing.
+    fn start(&self, has_backup: bool) -> Option<Store<Tables>> {
+        let (data, key) = (self.site.path("data"), self.key.as_ref());
+        let advice = match open(&data, key).and_then(Store::new) {
+            Ok(store) => return Some(store),
+            Err(error) => error.to_string(),
+        };
+        assert_has(&advice, "under the name `backup`");
+        assert_has(&advice, "`Journal::bootstrap_from`");
+        if has_backup {
+            fs::write(data.join("backup"), &self.backup.0).unwrap();
+        }
+        let before = files(&data);
+        let new = open(&self.site.path("new"), key).unwrap();
+        let salvaged = Store::new(new.bootstrap_from(&data)).map(|store| store.close());
+        assert!(files(&data) == before, "the salvage has changed a file");
+        match salvaged {
+            Ok(()) => Some(Store::new(open(&self.site.path("new"), key).unwrap()).unwrap()),
+            Err(error) => {
+                assert_has(&error.to_string(), "nothing can be salvaged");
+                None
+            }
+        }
+    }
+
+    fn check_rule(&self, result: Option<Store<Tables>>, rebuilt: u64) {
+        let Some(store) = result else {
+            return assert_eq!(rebuilt, 0, "nothing was salvaged");
+        };
+        let digest = store.view().digest();
+        let kept = self.states.iter().position(|(_, it)| *it == digest);
+        let (kept, lost) = self.states.split_at(kept.expect("a past state") + 1);
+        let reached = kept.last().unwrap().0.version.get();
+        assert!(reached >= rebuilt, "it has {reached} of {rebuilt} versions");
+        add(&store, 9, "new");
+        assert!(store.view().version() > self.last().0.version);
+        for position in lost.iter().flat_map(|(it, _)| [*it, it.version.into()]) {
+            store.watch_from(position, Watch::everything()).unwrap_err();
+        }
+    }
+}
+
+fn open(dir: &Path, key: Option<&Key>) -> Result<Log, StartError> {
+    let options = JournalOptions {
+        file_entries_max: 5,
+        ..JournalOptions::default()
+    };
+    match key {
+        Some(key) => Journal::open_encrypted(dir, options, key),
+        None => Journal::open(dir, options),
+    }
+}
+
+fn damage_each_file(seed: u64, key: Option<Key>) {
+    let mut random = Random::new(seed);
+    let history = History::new(&mut random, key);
+    for (path, whole) in &history.files {
+        let (mut flipped, at) = (whole.clone(), random.below(whole.len()));
+        flipped[at] ^= 1 << random.below(8);
+        for content in [Some(&flipped[..]), Some(&whole[..at]), None] {
+            let len = content.map(<[u8]>::len);
+            println!("{}: byte {at}, length {len:?}", path.display());
+            history.lay(path, content);
+            let rebuilt = history.rebuilt_without(path, 0);
+            let exported = history.export_and_restore();
+            let digest = exported.map(|store| store.view().digest());
+            let exported = history.states.iter().find(|(_, it)| Some(*it) == digest);
+            let exported = exported.map_or(0, |(position, _)| position.version.get());
+            assert!(exported >= rebuilt, "{exported} of {rebuilt} are exported");
+            if len == Some(whole.len()) {
+                assert_has(&history.run("check").unwrap_err(), path.to_str().unwrap());
+            }
+            history.check_rule(history.start(false), rebuilt);
+
+            history.lay(path, content);
+            let rebuilt = history.rebuilt_without(path, history.backup.1);
+            history.check_rule(history.start(true), rebuilt);
+        }
+    }
+}
+
+/// One flipped bit in a file that the saved state covers made the advice discard all later writes. The advised cut reused versions.
+#[test]
+fn the_advice_loses_no_intact_write_and_reuses_no_version() {
+    for_each_seed(COMMAND, 1, |seed| damage_each_file(seed, None));
+}
+
+#[test]
+fn the_advice_works_for_an_encrypted_journal() {
+    for_each_seed(COMMAND, 1, |seed| {
+        damage_each_file(seed, Some([7; 32].into()));
+    });
+}
+
+#[test]
+fn check_names_a_damaged_saved_state_that_the_log_replaces() {
+    let site = Site::new();
+    fill(&site.journal());
+    let state = site.path("data/state-00000000000000000002");
+    fs::write(&state, "damaged").unwrap();
+    let error = site.run::<Tables>("check data").unwrap_err();
+    assert_has(
+        &error,
+        &format!("damaged files: 1\n  {}: ", state.display()),
+    );
+    assert_has(&error, "No transaction is lost");
+}
+
+#[test]
+fn a_salvage_says_what_is_lost_and_refuses_the_backup_of_another_journal() {
+    let site = Site::new();
+    fill(&site.journal());
+    let (log, mut bytes) = files(&site.path("data/log")).pop_first().unwrap();
+    let bee = bytes.windows(3).position(|it| it == b"bee").unwrap();
+    bytes[bee] ^= 1;
+    fs::write(log, bytes).unwrap();
+    let salvage = || {
+        let new = open(&site.path("new"), None)?.bootstrap_from(site.path("data"));
+        let new = Arc::new(new);
+        Store::new(Arc::clone(&new)).map(|_| new.stats())
+    };
+
+    let other = Store::new(Loopback::new()).unwrap();
+    fill(&other);
+    other
+        .backup()
+        .to_file(site.path("data/backup"))
+        .wait()
+        .unwrap();
+    assert_has(
+        &salvage().unwrap_err().to_string(),
+        "this backup is of another epoch",
+    );
+    fs::remove_file(site.path("data/backup")).unwrap();
+    let stats = salvage().unwrap();
+    assert_eq!(
+        [stats.salvaged, stats.lost].map(|it| it.unwrap().get()),
+        [1, 3]
+    );
+}
+
+/// `export` advised to go back to the saved state.
+#[test]
+fn a_member_is_exported_despite_damage_before_its_saved_state() {
+    let site = Site::new();
+    let dir = site.path("data");
+    let cluster = TestCluster::start_with(1, move |_, it| it.dir(&dir), Store::<Tables>::new);
+    let member = cluster.leader();
+    add(&member.store, 1, "early");
+    let (first, mut bytes) = files(&site.path("data/log/log")).pop_first().unwrap();
+    member.raft.compact_now().wait().unwrap();
+    add(&member.store, 2, "late");
+    cluster.stop(member.id);
+    // As if the compaction had kept the file.
+    bytes.truncate(bytes.windows(5).position(|it| it == b"early").unwrap());
+    assert!(!first.exists());
+    fs::write(&first, bytes).unwrap();
+    assert_has(&site.run::<Tables>("export data").unwrap(), r#""late""#);
+    assert_has(
+        &site.run::<Tables>("check data").unwrap_err(),
+        first.to_str().unwrap(),
+    );
+}
+
+#[test]
+fn a_power_loss_leaves_a_whole_salvage_or_none() {
+    let history = History::new(&mut Random::new(1), None);
+    let program = |run: &mut Run<bool>| {
+        let new = || open(&run.dir.join("new"), None).unwrap();
+        let salvaged = Store::new(new().bootstrap_from(history.site.path("data")));
+        assert!(salvaged.is_err() || !run.promised(), "the state is gone");
+        let store = salvaged.or_else(|_| Store::new(new())).unwrap();
+        run.promise(|exists| *exists = true);
+        assert_eq!(store.view().digest(), history.last().1);
+    };
+    if is_linux_or_skip() {
+        for_each_seed("cargo test --workspace --test data power_loss", 1, |seed| {
+            simulate(seed, 10, program);
+        });
+    }
+}

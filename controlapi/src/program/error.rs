@@ -14,7 +14,7 @@ use controlapi_manager::tls::TlsError;
 use controlapi_server::remote::RemoteError;
 use controlapi_server::socket::BindError;
 use proposer::StartError;
-use proposer::log::ADVICE;
+use proposer::log::{ADVICE, SALVAGE_ADVICE};
 use store_core::TransactionError;
 
 pub(super) const WRONG_KEY: &str = "the unlock key is wrong; a manager that was down while the key was rotated needs the previous one";
@@ -201,9 +201,12 @@ pub enum RunError {
 }
 
 /// Returns what to do about an error, if its own text does not say so.
-const fn advice(error: &StartError) -> &'static str {
+fn advice(error: &StartError) -> &'static str {
     match error {
         StartError::Locked { .. } => "; stop it, or choose another directory with --state-dir",
+        _ if error.to_string().contains(SALVAGE_ADVICE) => {
+            ". For this server, move the state directory aside, and run `stated restore` with its new path"
+        }
         _ => "",
     }
 }

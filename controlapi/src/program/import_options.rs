@@ -34,5 +34,7 @@ pub(super) struct Import {
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Restore {
     /// The backup from `statectl save`; `/dev/stdin` reads it from a pipe
+    ///
+    /// To salvage the damaged state directory of a standalone server, give its path instead. It stays unchanged.
     pub(super) file: PathBuf,
 }

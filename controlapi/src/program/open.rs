@@ -24,7 +24,7 @@ use controlapi_manager::transport::{MemberTransport, WAITING_MAX};
 use controlapi_manager::{Manager, certificate_file};
 use controlapi_server::remote::{Remote, accept_members};
 use proposer::log::Vault;
-use proposer::{Journal, JournalOptions, Key, StartError};
+use proposer::{Journal, JournalOptions, JournalStats, Key, StartError};
 use proposer_raft::{Raft, RaftBuilder, RaftOptions, Storage};
 use store_core::{Changes, Query, Read as _, Store, StoreOptions};
 use store_objects::wire::{Node, Shared};
@@ -345,7 +345,16 @@ pub(super) fn journal(vault: &Arc<Vault>, store_options: StoreOptions) -> Result
     let journal = Journal::in_vault(Arc::clone(vault), options);
     let journal = Arc::new(journal.map_err(failed)?);
     let store = Store::with_options(Arc::clone(&journal), store_options).map_err(failed)?;
-    let torn_bytes = journal.stats().torn_bytes;
+    let JournalStats {
+        torn_bytes,
+        damaged_files,
+        ..
+    } = journal.stats();
+    for damage in damaged_files {
+        tracing::warn!(
+            "{damage}; no change is lost, because other files replace it, but check the disk"
+        );
+    }
     if torn_bytes > 0 {
         tracing::warn!(
             torn_bytes,

@@ -92,16 +92,25 @@ pub(super) fn continue_alone(vault: &Arc<Vault>) -> Result<Alone, RunError> {
         return Err(RunError::NoManager { path });
     };
     let own = credentials.identity.node.clone();
-    let storage = Storage::in_vault(vault).map_err(|source| RunError::State { path, source })?;
+    let storage = Storage::in_vault(vault).map_err(|source| RunError::State {
+        path: path.clone(),
+        source,
+    })?;
+    if storage.is_empty() {
+        return Err(RunError::NotJoined { path });
+    }
     // It reaches the others, but nobody can connect to it.
     let (_, accepted) = mpsc::channel(1);
     let tls = Tls::new(credentials, None, None).map_err(|error| identity::damage(vault, error))?;
     let transport = MemberTransport::new("", tls, accepted);
-    let raft = Raft::builder(member_id(&own)).transport(transport);
-    let raft = raft
-        .storage(storage)
-        .force_new_cluster()
-        .map_err(RunError::Recovery)?;
+    let (id, ended) = (member_id(&own), storage.cluster_id());
+    let raft = Raft::builder(id).transport(transport).storage(storage);
+    // Without an ID, the directory is still a journal, which becomes a cluster of one.
+    let raft = match ended {
+        Some(ended) => raft.force_new_cluster_from(id, ended),
+        None => raft,
+    };
+    let raft = raft.bootstrap().map_err(RunError::Recovery)?;
     let store = Store::new(Arc::new(raft))
         .map_err(|error| identity::start_error(vault, error, RunError::Recovery))?;
     let others = remove_other_managers(&store, &own)?;

@@ -6,7 +6,9 @@ use std::path::Path;
 use control_testing::managers::{Host, Manager, tokens};
 use control_testing::{Stated, create_config, until};
 use proposer::log::ADVICE;
-use store_objects::wire::{ListClustersRequest, RemoveConfigRequest, UpdateClusterRequest};
+use store_objects::wire::{
+    ListClustersRequest, ListConfigsRequest, RemoveConfigRequest, UpdateClusterRequest,
+};
 
 use crate::autolock::{applied, switch};
 use crate::cluster::refused;
@@ -133,18 +135,39 @@ async fn the_only_manager_gets_the_same_advice_and_founds_no_cluster_over_its_fi
     assert_eq!(manager.nodes().await.unwrap().len(), 1);
 }
 
-#[test]
-fn a_single_server_keeps_its_advice() {
+/// It was advised to cut its log, after which it used the lost versions again.
+#[tokio::test]
+async fn a_single_server_is_salvaged_as_its_error_advises() {
     let directory = tempfile::tempdir().unwrap();
-    stop(&mut Stated::start(directory.path()));
-    let file = last_log_file(directory.path());
-    let file = directory.path().join("state").join(file);
+    let mut server = Stated::start(directory.path());
+    for name in ["kept", "lost"] {
+        let request = create_config(name, 10);
+        server.control().await.create_config(request).await.unwrap();
+    }
+    stop(&mut server);
+    let [state, aside] = ["state", "aside"].map(|name| directory.path().join(name));
+    let file = state.join(last_log_file(directory.path()));
     let mut bytes = fs::read(&file).unwrap();
-    *bytes.last_mut().unwrap() ^= 1;
+    let lost = bytes.windows(4).position(|it| it == b"lost").unwrap();
+    bytes[lost] ^= 1;
     fs::write(file, bytes).unwrap();
     let (_, text) = refused(directory.path(), &[]);
     assert!(
-        text.contains("cut this file") && !text.contains(ADVICE),
+        text.contains("run `stated restore`") && !text.contains(ADVICE),
         "{text}"
     );
+
+    let restore = |from: &Path| refused(directory.path(), &["restore", from.to_str().unwrap()]);
+    let (code, text) = restore(&state);
+    assert!(code == Some(3) && text.contains("move it aside"), "{text}");
+    fs::rename(&state, &aside).unwrap();
+    let (code, text) = restore(&aside);
+    assert!(code == Some(0) && text.contains("are lost"), "{text}");
+    let server = Stated::start(directory.path());
+    let listed = server
+        .control()
+        .await
+        .list_configs(ListConfigsRequest::default())
+        .await;
+    assert_eq!(listed.unwrap().into_inner().configs.len(), 1);
 }

@@ -8,12 +8,19 @@ export function mirror(url, show) {
   let [objects, incoming, isCurrent, lastId] = [new Map(), new Map(), false, ""];
   let [request, began, expiry, silence, isStopped] = [new AbortController(), 0, 0, 0, false];
 
+  function tell() {
+    try {
+      if (!isStopped) show(objects, isCurrent);
+    } catch (error) {
+      (self.reportError ?? console.error)(error); // Like an event listener's exception, it must not end the stream.
+    }
+  }
   function stayCurrentFor(/** @type {number} */ ms) {
     clearTimeout(expiry);
     isCurrent = ms > 0;
     if (isCurrent) expiry = self.setTimeout(stayCurrentFor, ms, 0);
     else if (performance.now() - began > HOUR_MS) request.abort(); // The two clocks may have drifted apart.
-    if (!isStopped) show(objects, isCurrent);
+    tell();
   }
   function receive(/** @type {string} */ event) {
     const field = (/** @type {string} */ name) => event.match(`(?:^|\n)${name}: ?([^\n]*)`)?.[1];
@@ -22,7 +29,7 @@ export function mirror(url, show) {
     if (type === "reset") incoming = new Map();
     for (const it of changes) "put" in it ? incoming.set(it.put, it.object) : incoming.delete(it.delete);
     if (type === "complete") objects = incoming;
-    if (type === "complete" || type === "changes") show(objects, isCurrent);
+    if (type === "complete" || type === "changes") tell();
     if (type !== "heartbeat") return;
     // It may have waited in buffers, so it counts from the time of the server's read. Release 0.2.9 omits that time.
     const age = elapsed_ms === undefined ? 0 : performance.now() - began - elapsed_ms;

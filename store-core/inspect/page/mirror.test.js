@@ -156,6 +156,22 @@ test("a mirror is right, or says that it is stale", async (context) => {
     await shows(expected);
   });
 
+  await context.test("an exception in `show` is reported, and the mirror goes on", async () => {
+    const content = `${readFileSync(join(import.meta.dirname, "mirror.js"))}
+      mirror("/1/events", (objects, isCurrent) => {
+        if (objects.get("5")?.text === "bad") throw new Error("cannot show it");
+        self.fragile = [objects.get("5")?.text, isCurrent];
+      });`;
+    const other = await browser.newPage();
+    await other.goto(`${PROXY}/1/notes`);
+    await other.addScriptTag({ type: "module", content });
+    await Promise.all([other.waitForEvent("pageerror"), write(1, "5", "bad")]);
+    await write(1, "5", "good");
+    await eventually(async () => assert.deepEqual(await other.evaluate("self.fragile"), ["good", true]));
+    await other.close();
+    await write(1, "5", null);
+  });
+
   await context.test("a failover ends only the streams of the killed leader", async () => {
     /** @type {{ id: string, is_leader: boolean }[]} */
     const members = (await (await call(1, "api/overview")).json()).cluster.members;

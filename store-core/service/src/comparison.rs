@@ -38,6 +38,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// **It only reports,** and never stops or repairs a member. It logs an error with the member and the table, and sets
 /// [`differing_tables`](proposer::MemberStats::differing_tables), which the metrics and the page of `store-inspect` show. A member differs
 /// unless more than half of the compared members have its content. That majority may be wrong, so look at the objects before you replace one.
+/// If no majority agrees on a table, all members differ, and the error advises no replacement.
 ///
 /// Only members that declare the same `release` are compared, so **change it whenever a table changes.** A member is also left out if it does
 /// not run this task, cannot be reached, or is more than three seconds behind. The next comparison then begins sooner.
@@ -133,13 +134,8 @@ async fn compare(cluster: &dyn Cluster, own: &Participant, release: &str) -> boo
         }
     }
     let findings = judge(&hashes);
-    for (member, tables) in findings.iter().filter(|(_, tables)| !tables.is_empty()) {
-        tracing::error!(
-            "member {member} differs in table `{}` at version {version}, among the members {:?}. Check which members have the right objects, \
-             and let one of them lead. Then start a new member with an empty directory for each wrong one, and call `Raft::replace_member`",
-            tables.join("`, `"),
-            findings.keys(),
-        );
+    for report in reports(&findings, version) {
+        tracing::error!("{report}");
     }
     own.publish(findings);
     expected == hashes.len().max(1)
@@ -161,4 +157,63 @@ fn judge(hashes: &BTreeMap<u64, Hashes>) -> Findings {
     compared
         .map(|(member, own)| (*member, differing(own)))
         .collect()
+}
+
+/// Describes the differences. If no majority agrees on a table, nothing shows which member is wrong, or that any is.
+fn reports(findings: &Findings, version: u64) -> Vec<String> {
+    let members = findings.keys();
+    let all_differ = |table: &&str| {
+        findings
+            .values()
+            .all(|tables| tables.iter().any(|it| it == table))
+    };
+    let (mut reports, mut disputed) = (Vec::new(), Vec::new());
+    for (member, tables) in findings {
+        let own: Vec<_>;
+        (disputed, own) = tables.iter().map(String::as_str).partition(all_differ);
+        if !own.is_empty() {
+            reports.push(format!(
+                "member {member} differs in table `{}` at version {version}, among the members {members:?}. Check which members have the \
+                 right objects, and let one of them lead. Then start a new member with an empty directory for each wrong one, and call \
+                 `Raft::replace_member`",
+                own.join("`, `"),
+            ));
+        }
+    }
+    if !disputed.is_empty() {
+        reports.push(format!(
+            "no majority of the members {members:?} agrees on table `{}` at version {version}. A usual cause is a nested `HashSet`, whose \
+             order differs between processes; use a `BTreeSet`. If the table has none, export a backup of each member, and compare the \
+             objects before you change anything",
+            disputed.join("`, `"),
+        ));
+    }
+    reports
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// For a nested `HashSet`, the advice was to replace all three members.
+    #[test]
+    fn only_a_member_that_differs_from_a_majority_is_to_be_replaced() {
+        let of = |sets, jobs| Hashes::from([("set".to_owned(), sets), ("job".to_owned(), jobs)]);
+        let hashes = BTreeMap::from([(1, of(1, 7)), (2, of(2, 7)), (3, of(3, 8))]);
+        let [member, table] = &reports(&judge(&hashes), 5)[..] else {
+            panic!("not two reports");
+        };
+        assert!(
+            member.starts_with("member 3 differs in table `job` at"),
+            "{member}"
+        );
+        assert!(
+            table.starts_with("no majority of the members [1, 2, 3] agrees on table `set` at"),
+            "{table}"
+        );
+        assert!(
+            table.contains("`HashSet`") && !table.contains("replace"),
+            "{table}"
+        );
+    }
 }

@@ -9,6 +9,7 @@ use proposer_raft::{
     Connection, MemberId, Raft, RaftBuilder, RaftOptions, Storage, Transport, TransportFuture,
 };
 use store_core::{Read, Store, Watch};
+use tokio::io::AsyncReadExt as _;
 
 #[test]
 fn one_member_continues_alone_and_others_join_it() {
@@ -214,16 +215,18 @@ fn a_force_works_once_and_only_on_the_named_member_and_cluster() {
     }
 }
 
-/// A member whose connections all fail in the same way.
-struct Failing<T>(T, fn() -> io::Error);
+/// Opens a connection to a member that is not there.
+type Connect = fn() -> io::Result<Connection>;
 
-impl<T: Transport> Transport for Failing<T> {
+struct Scripted<T>(T, Connect);
+
+impl<T: Transport> Transport for Scripted<T> {
     fn address(&self) -> String {
         self.0.address()
     }
 
     fn connect<'a>(&'a self, _: &'a str) -> TransportFuture<'a, Connection> {
-        Box::pin(async { Err(self.1()) })
+        Box::pin(async { self.1() })
     }
 
     fn accept(&self) -> TransportFuture<'_, TransportFuture<'static, Connection>> {
@@ -231,39 +234,54 @@ impl<T: Transport> Transport for Failing<T> {
     }
 }
 
+/// Returns the connection to a member that answers the greeting, and then waits for its disk.
+fn slow_after_its_greeting() -> Connection {
+    const EMPTY_ANSWER: &[u8] = &[1, 0, 0, 0, 128];
+    // The connection keeps both ends of this pipe, so a read of it never ends.
+    let (silence, unused) = tokio::io::duplex(1);
+    let answers = EMPTY_ANSWER.chain(silence).chain(unused);
+    Connection::new(tokio::io::join(answers, tokio::io::sink()))
+}
+
 /// Members whose names did not resolve counted as answering.
 #[test]
-fn only_a_refused_handshake_counts_for_the_quorum() {
-    let errors: [(fn() -> io::Error, bool); 4] = [
+fn only_an_answer_or_a_refused_handshake_counts_for_the_quorum() {
+    let cases: [(Connect, _); 5] = [
         (
-            || io::Error::other("failed to lookup address information"),
-            false,
+            || Err(io::Error::other("failed to lookup address information")),
+            None,
         ),
-        (|| rustix::io::Errno::PERM.into(), false),
-        (|| io::ErrorKind::ConnectionReset.into(), false),
+        (|| Err(rustix::io::Errno::PERM.into()), None),
+        (|| Err(io::ErrorKind::ConnectionReset.into()), None),
         (
-            || io::Error::new(io::ErrorKind::InvalidData, "certificate expired"),
-            true,
+            || {
+                Err(io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    "certificate expired",
+                ))
+            },
+            Some("member 2 at member-2 may run (certificate expired)"),
+        ),
+        (
+            || Ok(slow_after_its_greeting()),
+            Some("member 2 at member-2 runs"),
         ),
     ];
-    for (error, counts) in errors {
+    for (case, (connect, answer)) in cases.into_iter().enumerate() {
         let cluster = in_memory(3, RaftOptions::default());
         let ended = cluster.member(ONE).raft.cluster_id().unwrap();
         cluster.stop_all();
-        let transport = Failing(cluster.network().member("member-1"), error);
+        let transport = Scripted(cluster.network().member("member-1"), connect);
         let forced = cluster.restart_with(ONE, |it| {
             it.transport(transport)
                 .force_new_cluster_from(ONE, ended)
                 .join()
         });
-        let refusal = forced.err().map(|it| it.to_string());
-        let answer = "member 2 at member-2 may run (certificate expired)";
-        assert_eq!(
-            refusal.map(|it| it.contains(answer)),
-            counts.then_some(true),
-            "{}",
-            error()
-        );
+        match (forced.err().map(|it| it.to_string()), answer) {
+            (None, None) => {}
+            (Some(refusal), Some(answer)) if refusal.contains(answer) => {}
+            (refusal, _) => panic!("case {case}: {refusal:?}"),
+        }
     }
 }
 

@@ -48,21 +48,26 @@ impl fmt::Display for Presence {
 }
 
 pub(crate) async fn roll_call(dialer: &Dialer, peer: u64, address: &str) -> Presence {
+    let mut has_greeted = false;
     let asked = async {
         let mut channel = match dialer.transport.connect(address).await {
             Ok(connection) => Channel::new(connection),
             Err(error) if leaves_doubt(&error) => return Presence::Refuses(error),
             Err(error) => return Presence::Unreachable(error),
         };
-        match probe(&mut channel, dialer, peer).await {
+        match probe(&mut channel, dialer, peer, &mut has_greeted).await {
             Ok(answer) if answer.membership.is_none() => Presence::Empty,
             Err(error) if !is_unknown_kind(&error) => Presence::Refuses(error),
             // Release 0.2.9 refuses probes.
             _ => Presence::Runs,
         }
     };
-    let answered = timeout(TIMEOUT, asked).await;
-    answered.unwrap_or_else(|late| Presence::Unreachable(late.into()))
+    match timeout(TIMEOUT, asked).await {
+        Ok(presence) => presence,
+        // A member answers a probe only once its disk has stored its vote.
+        Err(_) if has_greeted => Presence::Runs,
+        Err(late) => Presence::Unreachable(late.into()),
+    }
 }
 
 /// Whether a connection has failed [in its handshake](crate::Transport::connect), or this process could not even try.
@@ -75,7 +80,12 @@ fn leaves_doubt(error: &io::Error) -> bool {
     is_refusal && error.raw_os_error().is_none() || is_out_of_descriptors(error)
 }
 
-async fn probe(channel: &mut Channel, dialer: &Dialer, peer: u64) -> io::Result<Answer> {
+async fn probe(
+    channel: &mut Channel,
+    dialer: &Dialer,
+    peer: u64,
+    has_greeted: &mut bool,
+) -> io::Result<Answer> {
     let mut call = async |request| {
         channel.send(request).await?;
         let (kind, content) = channel.receive().await?;
@@ -84,5 +94,6 @@ async fn probe(channel: &mut Channel, dialer: &Dialer, peer: u64) -> io::Result<
     let mut report = Vec::new();
     write_blank_report(&dialer.transport.address(), &mut report);
     call(greeting(dialer.id, peer, None, &dialer.formats, &report)).await?;
+    *has_greeted = true;
     Answer::decode(&call(Frame::new(kind::PROBE, |_| {})).await?)
 }

@@ -16,6 +16,8 @@ use crate::disk::state_dir::StateDir;
 use crate::disk::torn;
 use crate::{Stamp, StartError, Version};
 
+pub(super) const LOG_END: &str = "log-end";
+
 /// The type of the file in its [`Stamp`].
 const MAGIC: [u8; 8] = *b"STATEEND";
 const FORMAT: u32 = 1;
@@ -123,7 +125,7 @@ impl EndNote {
 }
 
 fn path(state_dir: &StateDir) -> PathBuf {
-    state_dir.path().join("log-end")
+    state_dir.path().join(LOG_END)
 }
 
 #[cfg(test)]

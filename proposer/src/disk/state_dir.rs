@@ -29,6 +29,7 @@ use crate::disk::durable::create_dir;
 use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{failed, if_found, open_file};
 use crate::disk::flush::OpenDir;
+use crate::disk::log_end::LOG_END;
 use crate::disk::record::damage;
 use crate::disk::saved;
 use crate::disk::vault::Vault;
@@ -163,11 +164,12 @@ pub fn has_log(dir: &Path) -> bool {
     files.any(|file| file.path().extension().is_some_and(|end| end == "wal"))
 }
 
-/// Fails unless a directory has a log or a saved state. Reads none of them.
+/// Fails unless a directory has a log, the note of its end, or a saved state. Reads none of them.
 pub(crate) fn expect_journal(dir: &Path) -> Result<(), StartError> {
     let states = if_found(saved::list(dir)).map_err(failed(dir))?;
     // Opening a member's directory fails with a better error.
-    if has_log(dir) || has_log(&dir.join("log")) || states.is_some_and(|it| !it.is_empty()) {
+    let had_log = has_log(dir) || has_log(&dir.join("log")) || dir.join(LOG_END).exists();
+    if had_log || states.is_some_and(|it| !it.is_empty()) {
         return Ok(());
     }
     Err(StartError::Incomplete {

@@ -88,7 +88,8 @@ fn position_of(file: &LogFile, item: &Item) -> Result<LogPosition, StartError> {
     }
 }
 
-/// Restores the backup in the directory, if there is one and it is newer than the replica. Its epoch must be one of the directory's.
+/// Restores the backup in the directory, if there is one and it is newer than the replica. Its epoch must be one of the directory's, if
+/// that still shows any.
 fn restore_backup(
     state_dir: &StateDir,
     replica: &Replica,
@@ -103,17 +104,22 @@ fn restore_backup(
         replica.restore(saved)
     });
     match restored {
-        Ok((position, _)) if epochs.contains(&position.epoch) => Ok(()),
+        Ok((position, _)) if epochs.is_empty() || epochs.contains(&position.epoch) => Ok(()),
         Ok(_) => {
             let what = "this backup is of another epoch than the journal. Move it elsewhere, and then either salvage the directory \
                         without it, or restore the backup alone";
             Err(incompatible(&path, what.to_owned()))
         }
         Err(RestoreError::Older { .. }) => Ok(()),
-        Err(source) => Err(StartError::Restore {
-            path: path.display().to_string(),
-            source,
-        }),
+        Err(mut source) => {
+            if let RestoreError::Damaged { what, .. } = &mut source {
+                what.push_str(
+                    ". Put an older backup in its place, or salvage the directory without one",
+                );
+            }
+            let path = path.display().to_string();
+            Err(StartError::Restore { path, source })
+        }
     }
 }
 

@@ -151,7 +151,9 @@ fn advise(error: &StartError, reached: Version) -> String {
             ..
         } => format!("{error} (`--key-file`)"),
         _ if reached > Version::ZERO => {
-            format!("{error}\n`export --at {reached}` salvages the state up to that version")
+            format!(
+                "{error}\nThe intact files reach version {reached}. `export --at {reached}` salvages the state up to that version"
+            )
         }
         _ => error.to_string(),
     }

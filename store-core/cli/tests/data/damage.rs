@@ -266,12 +266,49 @@ fn a_salvage_says_what_is_lost_and_refuses_the_backup_of_another_journal() {
         &salvage().unwrap_err().to_string(),
         "this backup is of another epoch",
     );
+    let backup = fs::read(site.path("data/backup")).unwrap();
+    fs::write(site.path("data/backup"), &backup[..backup.len() - 1]).unwrap();
+    assert_has(
+        &salvage().unwrap_err().to_string(),
+        "Put an older backup in its place",
+    );
     fs::remove_file(site.path("data/backup")).unwrap();
     let stats = salvage().unwrap();
     assert_eq!(
         [stats.salvaged, stats.lost].map(|it| it.unwrap().get()),
         [1, 3]
     );
+}
+
+#[test]
+fn a_backup_is_salvaged_if_nothing_is_left_of_the_log() {
+    for is_removed in [false, true] {
+        let site = Site::new();
+        let store = site.journal();
+        fill(&store);
+        store
+            .backup()
+            .to_file(site.path("data/backup"))
+            .wait()
+            .unwrap();
+        let saved = store.view().digest();
+        add(&store, 9, "lost");
+        let lost = store.view().version();
+        store.close();
+        drop(store);
+        for log in files(&site.path("data/log")).into_keys() {
+            if is_removed {
+                fs::remove_file(log)
+            } else {
+                fs::write(log, [])
+            }
+            .unwrap();
+        }
+        let new = open(&site.path("new"), None).unwrap();
+        let new = Arc::new(new.bootstrap_from(site.path("data")));
+        let view = Store::new(Arc::clone(&new)).unwrap().view();
+        assert_eq!((view.digest(), new.stats().lost), (saved, Some(lost)));
+    }
 }
 
 /// `export` advised to go back to the saved state.

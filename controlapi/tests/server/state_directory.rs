@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use control_testing::managers::{Host, Manager, tokens};
-use control_testing::{Stated, create_config, until};
+use control_testing::{Stated, command, create_config, socket_in, until};
 use proposer::log::ADVICE;
 use store_objects::wire::{
     ListClustersRequest, ListConfigsRequest, RemoveConfigRequest, UpdateClusterRequest,
@@ -157,12 +157,16 @@ async fn a_single_server_is_salvaged_as_its_error_advises() {
         "{text}"
     );
 
-    let restore = |from: &Path| refused(directory.path(), &["restore", from.to_str().unwrap()]);
-    let (code, text) = restore(&state);
+    let (code, text) = refused(directory.path(), &["restore", state.to_str().unwrap()]);
     assert!(code == Some(3) && text.contains("move it aside"), "{text}");
     fs::rename(&state, &aside).unwrap();
-    let (code, text) = restore(&aside);
-    assert!(code == Some(0) && text.contains("are lost"), "{text}");
+    let mut restore = command(&state, &socket_in(directory.path()));
+    let output = restore.arg("restore").arg(aside).output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        output.status.success() && text.contains("are lost"),
+        "{output:?}"
+    );
     let server = Stated::start(directory.path());
     let listed = server
         .control()

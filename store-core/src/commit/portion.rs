@@ -84,17 +84,18 @@ impl<S: Schema> WriteTx<'_, S> {
     ) -> Result<Portion, DeleteError> {
         let before = self.tables().0.clone();
         let table = before.get::<O>();
-        let (mut count, mut last) = (0, None);
-        for (steps, step) in cursor.steps(table, after).enumerate() {
+        let (mut count, mut steps, mut last) = (0, 0, None);
+        for step in cursor.steps(table, after) {
             if count == limit {
                 break;
             }
+            steps += step.detour().unwrap_or(1);
             // A cascade may have deleted the object already.
             let slot = step
                 .object
                 .and_then(|object| self.slot_of::<O>(object.key()));
             let fits = match slot {
-                _ if steps == steps_max => false,
+                _ if steps > steps_max => false,
                 Some(slot) => self.delete_in_portion::<O>(slot, count == 0)?,
                 None => true,
             };
@@ -104,7 +105,9 @@ impl<S: Schema> WriteTx<'_, S> {
                 return Ok(Portion { count, rest });
             }
             count += usize::from(slot.is_some());
-            last = Some(step);
+            if step.detour().is_none() {
+                last = Some(step);
+            }
         }
         Ok(Portion { count, rest: None })
     }

@@ -147,6 +147,7 @@
 //! `tests/tour.rs` plays the example.
 
 mod btree;
+mod intersection;
 #[cfg(not(feature = "safe-memory"))]
 mod memory;
 #[cfg(feature = "safe-memory")]
@@ -157,6 +158,7 @@ pub(crate) mod read_ahead;
 mod table;
 
 pub(crate) use btree::scan::{Run, Scan};
+pub(crate) use intersection::{Intersection, Meeting, Operand};
 pub(crate) use table::{BATCH, FEW_KEYS_MAX, Share};
 pub use table::{IndexMemory, Table, TableDef, TableMemory};
 

@@ -327,6 +327,8 @@ pub(super) struct Tree {
     root: Option<PageBox>,
     /// Number of entries.
     pub(super) len: usize,
+    /// Number of entries beyond the first one of each object. The table counts them.
+    pub(super) repeats: usize,
     /// Size of its pages in bytes.
     pub(super) bytes: usize,
 }
@@ -336,6 +338,7 @@ impl Tree {
         Self {
             root: None,
             len: 0,
+            repeats: 0,
             bytes: 0,
         }
     }

@@ -25,6 +25,7 @@ use crate::object::Object;
 use crate::object::error::{CreateError, DeleteError, UpdateError};
 use crate::object::key::{Key as _, KeyBuf};
 use crate::object::key_set::{KeySet, with_key_sets};
+use crate::object::query::KeyRange;
 
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{Addition, FullKeys, node};
@@ -32,7 +33,7 @@ use super::memory::{Slots, TableVersion, Tree, VersionHandle};
 use super::read_ahead::{self, Part, Stage};
 pub use def::TableDef;
 pub(crate) use full_keys::FEW_KEYS_MAX;
-use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, insert_entry};
+use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, count_repeats, insert_entry};
 use refusal::Refusal;
 use slot_hints::SlotHints;
 pub use usage::{IndexMemory, TableMemory};
@@ -323,6 +324,11 @@ impl<O: Object> Table<O> {
         end.saturating_sub(tree.rank(start, &full))
     }
 
+    /// Whether it is certain that no object has several entries in a range.
+    pub(crate) fn has_objects_once(&self, index: Option<usize>, range: &KeyRange) -> bool {
+        range.exact || self.tree(index).repeats == 0
+    }
+
     /// Returns access to the complete keys in the tree of an index, or in the primary tree for `None`.
     pub(super) fn full_keys(&self, index: Option<usize>) -> impl FullKeys {
         ObjectKeys {
@@ -376,6 +382,7 @@ impl<O: Object> Table<O> {
                 };
                 insert_entry(def, slots, trees, &mut writer, pending);
             }
+            count_repeats(trees, none, keys);
             self.hints.record(keys.primary(), slot, &**object);
             Ok(())
         })
@@ -466,6 +473,7 @@ impl<O: Object> Table<O> {
                 };
                 insert_entry(def, slots, trees, &mut writer, pending);
             }
+            count_repeats(trees, old_keys, keys);
             Ok(old)
         })
     }
@@ -473,7 +481,8 @@ impl<O: Object> Table<O> {
     /// Removes the object in a slot that an index refers to, and returns it.
     #[inline(never)]
     pub(crate) fn remove_from(&mut self, slot: u32) -> Arc<O> {
-        with_key_sets(|keys, _| {
+        with_key_sets(|keys, none| {
+            none.clear();
             self.def
                 .fill_keys(self.row(slot), keys)
                 .expect("the keys of a stored object do not change");
@@ -484,6 +493,7 @@ impl<O: Object> Table<O> {
                 trees[1 + index].remove(&mut writer.pages, key, slot);
             }
             trees[PRIMARY].remove(&mut writer.pages, keys.primary(), slot);
+            count_repeats(trees, keys, none);
             self.hints.forget(keys.primary());
             slots.remove(&mut writer, slot)
         })

@@ -118,6 +118,15 @@ impl KeySet {
         before(index + 1) - before(index)
     }
 
+    /// Returns the position of an index for each of its keys but the first.
+    pub(crate) fn repeats(&self) -> impl Iterator<Item = usize> {
+        let pairs = self
+            .entries
+            .windows(2)
+            .filter(|pair| pair[0].index == pair[1].index);
+        pairs.map(|pair| pair[0].index)
+    }
+
     /// Returns the primary key.
     pub(crate) fn primary(&self) -> &[u8] {
         &self.bytes.as_slice()[..self.primary]

@@ -1,7 +1,7 @@
 //! Queries: which objects to find, as a value.
 //!
-//! An [`Index`](crate::Index) creates simple queries. *And*, *or*, *not* and filters combine them. There is no query planner: an
-//! *and* scans the range of its first operand that has one, and checks the other operands on each object.
+//! An [`Index`](crate::Index) creates simple queries. *And*, *or*, *not* and filters combine them. The first operand of an *and*
+//! that has a range determines its order, and the smallest one its cost.
 //!
 //! Invariant: a plan is nested at most [`NESTING_MAX`] deep, because functions recurse into its operands. An *and* inside an
 //! *and* is flattened, and so is an *or* inside an *or*.
@@ -30,12 +30,12 @@ use crate::object::key::{Key, KeyBuf, PrefixKey};
 /// ```
 ///
 /// # Order
-/// Objects come in the order of the index that is scanned. An *or* returns the objects of its first operand, then the remaining
-/// ones of the second, and so on. It returns each object once.
+/// Objects come in the order of the index, and in an [*and*](Query::and) in that of its first operand. An *or* returns the objects of its
+/// first operand, then the remaining ones of the second, and so on. It returns each object once.
 ///
 /// # Complexity
-/// An *or* of n ranges takes O(n log n) to start, and reads each index entry once, even if several ranges contain it. If another
-/// operand of an *and* is scanned, the *or* is checked on each object instead, operand by operand.
+/// An *or* of n ranges takes O(n log n) to start, and reads each index entry once, even if several ranges contain it. As a later
+/// operand of an [*and*](Query::and), the *or* is checked on each object instead, operand by operand.
 ///
 /// # Nesting
 /// *And*, *or* and *not* can be nested 64 deep. Beyond that, the methods that combine queries panic. The number of operands of an
@@ -162,6 +162,16 @@ impl KeyRange {
         }
     }
 
+    /// Returns the part of the range that follows a key in the direction of reading.
+    pub(crate) fn after(&self, key: &[u8], reverse: bool) -> Self {
+        let (start, end) = self.bounds();
+        if reverse {
+            Self::of_forms(start, end.into_iter().chain([key]).min())
+        } else {
+            Self::of_forms(start.max(&[key, &[0]].concat()), end)
+        }
+    }
+
     /// Returns the start (inclusive) and the end (exclusive) of the range.
     pub(crate) fn bounds(&self) -> (&[u8], Option<&[u8]>) {
         (
@@ -209,8 +219,22 @@ impl<O> Query<O> {
     /// They come in the order of the first operand that has a range in an index. The order and limit of `other` are ignored.
     ///
     /// # Complexity
-    /// Reads all objects in that range, and all objects of the table if no operand has one. So put the operand with the smallest range
-    /// first.
+    /// **An *and* costs what its most selective operand costs, in any order.** That is the operand with the fewest index entries, say m.
+    /// The indexes count them in O(log n). An *or* has the entries of all its operands; a *not* and a filter do not count.
+    ///
+    /// The query begins to scan the range of its first operand, and checks the others on each object. Once it has rejected 16 objects, and
+    /// a few for each further operand, it counts the entries of the others:
+    ///
+    /// - Single keys of indexes and ranges of primary keys are all in the order of the primary key. If the scanned range and the smallest
+    ///   other operand are of this kind, they skip to each other's entries, and read almost no object. A page then costs no more than it
+    ///   would with the operands swapped. If the other operand is more than eight times as large, the scan just goes on.
+    /// - Otherwise the scan goes on until it has rejected m objects. If more than m entries are left, it then sorts the m objects of that
+    ///   operand into its own order. That takes memory for their keys, and each page does it again.
+    ///
+    /// So a query reads O(m) entries, and at most about three times as many as the plain scan, also if it stops early. If the first operand
+    /// is an *or*, this holds for each of its ranges. If no operand has a range, the query reads the whole table.
+    ///
+    /// A [filter](Query::filter) sees only objects that match the operands before it.
     ///
     /// # Panics
     /// If the query is nested too deep, see [`Query`].

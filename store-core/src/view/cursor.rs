@@ -10,8 +10,8 @@ use crate::object::Object;
 use crate::object::key::KeyBuf;
 use crate::object::query::{KeyRange, Plan};
 use crate::view::disjoint::ScansByKey;
-use crate::view::range_scan::FirstKeys;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
+use crate::view::walk::{Piece, Walk};
 
 /// A position in the result of a query: in one of its range scans, after the entry with a key or before all entries.
 #[derive(Clone, Debug, Default)]
@@ -29,12 +29,23 @@ pub(crate) struct Cursor<O> {
     reverse: bool,
 }
 
-/// A bounded amount of work: the start of a scan, or one index entry.
+/// An amount of work: the start of a scan, or one piece of it.
 pub(crate) struct Step<'a, O> {
     scan: usize,
-    entry: Option<(Run<'a>, usize)>,
-    /// The object, if the query returns it at this entry.
+    /// `None` at the start of the scan.
+    piece: Option<Piece<'a>>,
+    /// The object, if the query returns it in this step.
     pub(crate) object: Option<&'a Arc<O>>,
+}
+
+impl<O> Step<'_, O> {
+    /// Returns the number of entries, if the step reads another operand and so has no place. It reads them once the next step is taken.
+    pub(crate) const fn detour(&self) -> Option<usize> {
+        match self.piece {
+            Some(Piece::Detour(entries)) => Some(entries),
+            _ => None,
+        }
+    }
 }
 
 impl<O: Object> Cursor<O> {
@@ -62,33 +73,39 @@ impl<O: Object> Cursor<O> {
             let key = after.key.as_deref().filter(|_| scan == after.scan);
             let start = key.is_none().then_some(Step {
                 scan,
-                entry: None,
+                piece: None,
                 object: None,
             });
-            let entries = table.entries(scans[at].index, &scans[at].range, key, self.reverse);
-            let mut first_keys = FirstKeys::default();
-            start.into_iter().chain(entries.map(move |(run, entry)| {
-                let slot = run.slots()[entry];
-                let object = table.row(slot);
+            let mut walk = Walk::new(&self.plan, at, key, self.reverse);
+            start.into_iter().chain(iter::from_fn(move || {
+                let piece = walk.next(table, &self.plan, 1)?;
                 // Of several scans that find an object, the first one in forward order returns it.
-                let is_returned =
-                    self.plan
-                        .accepts(at, table, slot, Some((&run, entry, &mut first_keys)))
-                        && (scans.len() == 1
-                            || !self.by_key.is_found_after(at, scans, table.def(), object));
-                Step {
+                let object = walk.object(table, &self.plan, piece).filter(|object| {
+                    scans.len() == 1 || !self.by_key.is_found_after(at, scans, table.def(), object)
+                });
+                let piece = Some(piece);
+                Some(Step {
                     scan,
-                    entry: Some((run, entry)),
-                    object: is_returned.then_some(object),
-                }
+                    piece,
+                    object,
+                })
             }))
         })
     }
 
-    /// Returns the place after a step in this table.
+    /// Returns the place after a step in this table. The step must not be a [detour](Step::detour).
     pub(crate) fn place(&self, table: &Table<O>, step: &Step<'_, O>) -> Place {
-        let index = self.plan.as_slice()[self.position(step.scan)].index;
-        let key = step.entry.map(|(run, at)| table.entry_key(index, &run, at));
+        let scan = &self.plan.as_slice()[self.position(step.scan)];
+        let key = step.piece.map(|piece| match piece {
+            Piece::Run(run) | Piece::Miss(run) => table.entry_key(scan.index, &run, run.from),
+            Piece::Slot(slot) => {
+                let key = scan.entry_key(table.def(), table.row(slot));
+                key.expect("a key because the scan has found the object")
+                    .as_slice()
+                    .to_vec()
+            }
+            Piece::Detour(_) => unreachable!("a detour has no place"),
+        });
         Place {
             scan: step.scan,
             key,
@@ -112,7 +129,7 @@ impl<O: Object> Cursor<O> {
         let range = &self.plan.as_slice()[self.position(place.scan)].range;
         // The entries before the place if the index is unique, otherwise those after it.
         let mut near = table
-            .entries(Some(index), range, Some(key), is_unique)
+            .entries(Some(index), range.after(key, is_unique), is_unique)
             .map(|(run, at)| {
                 let primary = KeyBuf::of(table.row(run.slots()[at]).key());
                 (table.entry_key(Some(index), &run, at), primary)
@@ -151,37 +168,15 @@ impl<O: Object> Cursor<O> {
 }
 
 impl<O: Object> Table<O> {
-    /// Returns the entries of an index that are in a range and follow the key `after` in the direction of reading.
-    pub(super) fn entries<'a>(
-        &'a self,
+    /// Returns the entries of an index that are in a range.
+    pub(super) fn entries(
+        &self,
         index: Option<usize>,
-        range: &KeyRange,
-        after: Option<&[u8]>,
+        range: KeyRange,
         reverse: bool,
-    ) -> impl Iterator<Item = (Run<'a>, usize)> + use<'a, O> {
-        let range = rest_of(range, after, reverse);
+    ) -> impl Iterator<Item = (Run<'_>, usize)> {
         let mut scan = self.scan(index, reverse);
-        let runs = iter::from_fn(move || self.next_run(index, &mut scan, range.as_ref()?.bounds()));
-        runs.flat_map(move |run| {
-            let Run { from, to, .. } = run;
-            (from..to).map(move |at| (run, if reverse { from + to - 1 - at } else { at }))
-        })
+        let runs = iter::from_fn(move || self.next_run(index, &mut scan, range.bounds()));
+        runs.flat_map(move |run| run.positions(reverse).map(move |at| (run, at)))
     }
-}
-
-/// Returns the part of a range that follows a key in the direction of reading; `None` if it is empty.
-fn rest_of(range: &KeyRange, after: Option<&[u8]>, reverse: bool) -> Option<KeyRange> {
-    let (mut start, mut end) = range.bounds();
-    let mut next;
-    match after {
-        Some(after) if reverse => end = end.into_iter().chain([after]).min(),
-        Some(after) => {
-            next = KeyBuf::from(after);
-            next.push_raw(&[0]);
-            start = start.max(next.as_slice());
-        }
-        None => {}
-    }
-    end.is_none_or(|end| start < end)
-        .then(|| KeyRange::of_forms(start, end))
 }

@@ -12,6 +12,7 @@ use crate::view::key_token::{Order, Tokens};
 use crate::view::page_start::PageStart;
 use crate::view::pagination::PageError;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
+use crate::view::walk::{Piece, Walk};
 
 /// One page of a query's result. See [`Read::page_after`](crate::Read::page_after).
 #[derive(Debug)]
@@ -106,39 +107,54 @@ impl<O: Object> Table<O> {
         after: Option<&[u8]>,
         reverse: bool,
     ) -> impl Iterator<Item = &'a Arc<O>> {
-        let rest = plan.as_slice().iter().map(move |scan| {
-            // An entry of a non-unique index ends with the primary key. A unique key has one entry, which `is_ahead` checks.
-            let entry = after.and_then(|after| match scan.index {
-                None => Some(after.to_vec()),
-                Some(index) if self.def().indexes()[index].unique => None,
-                Some(_) => Some([scan.range.start.as_slice(), after].concat()),
-            });
-            let is_ahead = move |key: &[u8]| {
-                after.is_none_or(|after| if reverse { key < after } else { key > after })
+        let scans = plan.as_slice();
+        let is_unique = move |scan: usize| {
+            scans[scan]
+                .index
+                .is_some_and(|index| self.def().indexes()[index].unique)
+        };
+        // Returns the next entry of a walk, by primary key and scan.
+        let head = move |walk: &mut Walk<'a>| loop {
+            let piece = walk.next(self, plan, 1)?;
+            let slot = match piece {
+                Piece::Run(run) | Piece::Miss(run) => run.slots()[run.from],
+                Piece::Slot(slot) => slot,
+                Piece::Detour(_) => continue,
             };
-            self.entries(scan.index, &scan.range, entry.as_deref(), reverse)
-                .map(|(run, at)| run.slots()[at])
-                .map(move |slot| (primary_key(&**self.row(slot)), slot))
-                .filter(move |(key, _)| is_ahead(key))
-        });
-        let mut rest: Vec<_> = rest.collect();
-        // The next entry of each scan, by primary key and scan.
-        let mut heads = BTreeMap::new();
-        for (scan, entries) in rest.iter_mut().enumerate() {
-            heads.extend(entries.next().map(|(key, slot)| ((key, scan), slot)));
+            let key =
+                (scans.len() > 1 || is_unique(walk.scan())).then(|| primary_key(&**self.row(slot)));
+            let is_ahead =
+                |(key, after): (&[u8], &[u8])| if reverse { key < after } else { key > after };
+            if key.as_deref().zip(after).is_none_or(is_ahead) {
+                return Some(((key, walk.scan()), (slot, piece)));
+            }
+        };
+        let (mut walks, mut heads) = (Vec::with_capacity(scans.len()), BTreeMap::new());
+        for (at, scan) in scans.iter().enumerate() {
+            // An entry of a non-unique index ends with the primary key. A unique key has one entry, which `is_ahead` checks.
+            let value = scan.index.map_or(&[][..], |_| scan.range.start.as_slice());
+            let entry = after
+                .filter(|_| !is_unique(at))
+                .map(|after| [value, after].concat());
+            walks.push(Walk::new(plan, at, entry.as_deref(), reverse));
+            heads.extend(head(&mut walks[at]));
         }
         let mut returned = None;
         std::iter::from_fn(move || {
             loop {
-                let ((_, scan), slot) = if reverse {
+                let ((_, scan), (slot, piece)) = if reverse {
                     heads.pop_last()?
                 } else {
                     heads.pop_first()?
                 };
-                heads.extend(rest[scan].next().map(|(key, slot)| ((key, scan), slot)));
-                if returned != Some(slot) && plan.accepts(scan, self, slot, None) {
+                let walk = &mut walks[scan];
+                let object = (returned != Some(slot))
+                    .then(|| walk.object(self, plan, piece))
+                    .flatten();
+                heads.extend(head(walk));
+                if object.is_some() {
                     returned = Some(slot);
-                    return Some(self.row(slot));
+                    return object;
                 }
             }
         })

@@ -12,4 +12,6 @@ pub(crate) mod range_scan;
 pub(crate) mod read;
 pub(crate) mod rows;
 pub(crate) mod scan_plan;
+mod shortcut;
 pub(crate) mod snapshot;
+mod walk;

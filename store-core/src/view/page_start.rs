@@ -55,7 +55,7 @@ impl<O: Object> Table<O> {
     }
 
     fn has_entry(&self, index: Option<usize>, key: &[u8]) -> bool {
-        let mut entries = self.entries(index, &KeyRange::of_forms(key, None), None, false);
+        let mut entries = self.entries(index, KeyRange::of_forms(key, None), false);
         entries
             .next()
             .is_some_and(|(run, at)| self.entry_key(index, &run, at) == key)
@@ -63,7 +63,7 @@ impl<O: Object> Table<O> {
 
     /// Returns `None` if there are no entries. Their order does not matter then.
     fn order_hashes(&self, index: Option<usize>) -> Option<OrderHashes> {
-        let (run, at) = self.entries(index, &KeyRange::all(), None, false).next()?;
+        let (run, at) = self.entries(index, KeyRange::all(), false).next()?;
         let (object, mut description) = (self.row(run.slots()[at]), KeyBuf::new());
         if O::FORMAT != 1 {
             O::FORMAT.encode(&mut description);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::engine::{FEW_KEYS_MAX, Run, Table, TableDef};
 use crate::object::Object;
-use crate::object::key::KeyBuf;
+use crate::object::key::{Key as _, KeyBuf};
 use crate::object::query::{Contains, KeyRange, Plan};
 
 /// Reads one range of one index, and checks the remaining conditions on each object.
@@ -30,26 +30,24 @@ impl<O> RangeScan<O> {
 }
 
 impl<O: Object> RangeScan<O> {
-    /// Whether the scan returns the object of an index entry in its range.
-    pub(crate) fn accepts(
-        &self,
-        table: &Table<O>,
-        slot: u32,
-        entry: Option<(&Run<'_>, usize, &mut FirstKeys)>,
-    ) -> bool {
-        if let (Some(index), Some((run, at, known))) = (self.index, entry)
-            && !self.range.exact
-            && !self.is_first(table, index, run, at, known)
-        {
-            return false;
-        }
-        matches_all(table.def(), &self.residual, table.row(slot))
-    }
-
     /// Whether an entry has the smallest of the object's keys in the range. An object with several keys in the range is returned
     /// only at this entry.
+    #[inline]
+    pub(crate) fn is_first(
+        &self,
+        table: &Table<O>,
+        run: &Run<'_>,
+        at: usize,
+        known: &mut FirstKeys,
+    ) -> bool {
+        let index = self
+            .index
+            .filter(|_| !table.has_objects_once(self.index, &self.range));
+        index.is_none_or(|index| self.is_first_of_several(table, index, run, at, known))
+    }
+
     #[inline(never)]
-    fn is_first(
+    fn is_first_of_several(
         &self,
         table: &Table<O>,
         index: usize,
@@ -61,15 +59,7 @@ impl<O: Object> RangeScan<O> {
         if let Some(first) = known.get(&slot) {
             return table.entry_starts_with(index, run, at, first);
         }
-        let (mut keys, mut first) = (0, None::<KeyBuf>);
-        table.def().indexes()[index].keys(table.row(slot), &mut |key| {
-            if self.range.contains(key) {
-                keys += 1;
-                if first.as_ref().is_none_or(|first| key < first.as_slice()) {
-                    first = Some(KeyBuf::from(key));
-                }
-            }
-        });
+        let (first, keys) = self.first_key(table.def(), index, table.row(slot));
         let Some(first) = first.filter(|_| keys > 1) else {
             return true;
         };
@@ -79,13 +69,40 @@ impl<O: Object> RangeScan<O> {
         table.entry_starts_with(index, run, at, first.as_slice())
     }
 
+    /// Returns the smallest of an object's keys in the range, and their number.
+    fn first_key(&self, def: &TableDef<O>, index: usize, object: &O) -> (Option<KeyBuf>, usize) {
+        let (mut first, mut keys) = (None::<KeyBuf>, 0);
+        def.indexes()[index].keys(object, &mut |key| {
+            if self.range.contains(key) {
+                keys += 1;
+                if first.as_ref().is_none_or(|first| key < first.as_slice()) {
+                    first = Some(KeyBuf::from(key));
+                }
+            }
+        });
+        (first, keys)
+    }
+
+    /// Returns the key of the entry at which the scan returns an object; `None` if the object has none in the range.
+    pub(crate) fn entry_key(&self, def: &TableDef<O>, object: &O) -> Option<KeyBuf> {
+        let Some(index) = self.index else {
+            return Some(KeyBuf::of(object.key()))
+                .filter(|key| self.range.contains(key.as_slice()));
+        };
+        let mut key = self.first_key(def, index, object).0?;
+        if !def.indexes()[index].unique {
+            object.key().encode(&mut key);
+        }
+        Some(key)
+    }
+
     /// Whether the scan returns an object.
     pub(crate) fn finds(&self, def: &TableDef<O>, object: &O) -> bool {
         let driven = match self.index {
             None => self.range.contains(KeyBuf::of(object.key()).as_slice()),
             Some(index) => has_key_in(def, index, &self.range, object),
         };
-        driven && matches_all(def, &self.residual, object)
+        driven && self.residual.iter().all(|plan| matches(def, plan, object))
     }
 }
 
@@ -105,10 +122,6 @@ pub(crate) fn matches<O: Object>(
         Plan::Not(plan) => !matches(def, plan, object),
         Plan::Filter(accept) => accept(object),
     }
-}
-
-pub(crate) fn matches_all<O: Object>(def: &TableDef<O>, plans: &[Plan<O>], object: &O) -> bool {
-    plans.iter().all(|plan| matches(def, plan, object))
 }
 
 fn has_key_in<O: Object>(

@@ -72,7 +72,7 @@ pub trait Read: sealed::Sealed {
     /// Like [`Read::find`].
     ///
     /// # Complexity
-    /// O(size + log n), and O(log n) for each operand of an *or*. Further conditions add the objects that they refuse.
+    /// O(size + log n), and O(log n) for each operand of an *or*. Further conditions add what [`Query::and`] says.
     fn page_after<O: Kind<Self::Schema>>(
         &self,
         query: Query<O>,
@@ -140,7 +140,7 @@ pub trait Read: sealed::Sealed {
     /// Returns the number of objects that match a query.
     ///
     /// # Complexity
-    /// O(log n) for one key of an index; see [`Table::count`](crate::Table::count).
+    /// O(log n) for one key of an index, and for most ranges; see [`Table::count`](crate::Table::count).
     fn count<O: Kind<Self::Schema>>(&self, query: Query<O>) -> usize {
         self.tables().0.get::<O>().count(query)
     }

@@ -7,12 +7,12 @@ use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::engine::{BATCH, Run, Scan, Table};
+use crate::engine::{BATCH, Run, Table};
 use crate::object::Object;
 use crate::object::query::{Plan, Query};
 use crate::view::disjoint::ScansByKey;
-use crate::view::range_scan::FirstKeys;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
+use crate::view::walk::{Piece, Walk};
 
 impl<O: Object> Table<O> {
     /// Returns the objects that match a query.
@@ -30,7 +30,8 @@ impl<O: Object> Table<O> {
     /// If the query uses an index that the table does not have.
     ///
     /// # Complexity
-    /// O(log n) for all objects, for one key of an index, and for a range of primary keys. Other queries read the objects.
+    /// O(log n) for all objects, for a range of primary keys, and for one key of an index. The same holds for a range or a prefix of
+    /// an index in which no object has several keys. Other queries cost what [`Table::find`] costs.
     #[must_use]
     #[inline(never)]
     pub fn count(&self, query: Query<O>) -> usize {
@@ -38,9 +39,10 @@ impl<O: Object> Table<O> {
         let counted = match &query.plan {
             Plan::All => Some(self.len()),
             Plan::Primary(range) => Some(self.count_range(None, range.bounds())),
-            // A range of several keys cannot be counted this way, because an object may have several keys in it.
-            Plan::Range { index, range } if range.exact => {
-                Some(self.count_range(Some(self.def().position(index)), range.bounds()))
+            Plan::Range { index, range } => {
+                let index = Some(self.def().position(index));
+                self.has_objects_once(index, range)
+                    .then(|| self.count_range(index, range.bounds()))
             }
             _ => None,
         };
@@ -66,10 +68,8 @@ pub struct Rows<'a, O: Object> {
 struct Reader<'a, O: Object> {
     table: &'a Table<O>,
     plan: ScanPlan<O>,
-    /// The current range scan, and its state.
-    at: usize,
-    state: State<'a>,
-    first_keys: FirstKeys,
+    /// The current range scan.
+    walk: Walk<'a>,
     /// The slots returned so far. Used only with several scans, which may find the same object.
     seen: HashSet<u32>,
     /// Used only with several scans in reverse order.
@@ -78,18 +78,6 @@ struct Reader<'a, O: Object> {
     remaining: usize,
     /// The size of the next batch. Starts small, because many callers only need the first object.
     batch_size: usize,
-}
-
-#[expect(
-    clippy::large_enum_variant,
-    reason = "each query has only one, and stores it inline"
-)]
-enum State<'a> {
-    /// The scan has not started.
-    NotStarted,
-    Scan(Scan<'a>, Option<Run<'a>>),
-    /// The scan has ended.
-    Done,
 }
 
 impl<'a, O: Object> Rows<'a, O> {
@@ -109,10 +97,8 @@ impl<'a, O: Object> Rows<'a, O> {
             fetched: 0,
             reader: Reader {
                 table,
+                walk: Walk::new(&plan, 0, None, query.reverse),
                 plan,
-                at: 0,
-                state: State::NotStarted,
-                first_keys: FirstKeys::default(),
                 seen: HashSet::new(),
                 by_key,
                 reverse: query.reverse,
@@ -154,16 +140,16 @@ impl<'a, O: Object> Reader<'a, O> {
     fn fetch(&mut self, batch: &mut [Option<&'a Arc<O>>; BATCH]) -> usize {
         let want = self.batch_size.min(self.remaining);
         self.batch_size = BATCH;
-        while want > 0 && self.at < self.plan.as_slice().len() {
-            let fetched = match self.next_run() {
-                Found::Run(run) => self.fetch_from(run, want, batch),
-                Found::Slot(slot) => {
+        while want > 0 && self.walk.scan() < self.plan.as_slice().len() {
+            let fetched = match self.walk.next(self.table, &self.plan, want) {
+                Some(Piece::Run(run)) => self.fetch_from(run, batch),
+                Some(Piece::Slot(slot)) => {
                     batch[0] = Some(self.table.row(slot));
                     usize::from(self.accepts(slot, None))
                 }
-                Found::End => {
-                    (self.at, self.state) = (self.at + 1, State::NotStarted);
-                    self.first_keys = FirstKeys::default();
+                Some(Piece::Miss(_) | Piece::Detour(_)) => continue,
+                None => {
+                    self.walk = Walk::new(&self.plan, self.walk.scan() + 1, None, self.reverse);
                     continue;
                 }
             };
@@ -175,86 +161,30 @@ impl<'a, O: Object> Reader<'a, O> {
         0
     }
 
-    /// Reads up to `want` objects of a run, and removes their entries from it.
-    fn fetch_from(
-        &mut self,
-        mut run: Run<'a>,
-        want: usize,
-        batch: &mut [Option<&'a Arc<O>>; BATCH],
-    ) -> usize {
-        let len = (run.to - run.from).min(want);
-        let first = if self.reverse { run.to - len } else { run.from };
-        self.table.rows(&run.slots()[first..first + len], batch);
+    /// Reads the objects of a run, and returns how many of them it has kept.
+    fn fetch_from(&mut self, run: Run<'a>, batch: &mut [Option<&'a Arc<O>>; BATCH]) -> usize {
+        let (slots, len) = (run.slots(), run.to - run.from);
+        self.table.rows(&slots[run.from..run.to], batch);
         if self.reverse {
-            run.to = first;
             batch[..len].reverse();
-        } else {
-            run.from = first + len;
         }
-        let mut kept = len;
-        if !self.returns_every_entry() {
-            kept = 0;
-            for at in 0..len {
-                let position = first + if self.reverse { len - 1 - at } else { at };
-                if self.accepts(run.slots()[position], Some((&run, position))) {
-                    batch[kept] = batch[at];
-                    kept += 1;
-                }
+        if self.plan.as_slice().len() == 1 && self.walk.accepts_all(self.table, &self.plan) {
+            return len;
+        }
+        let mut kept = 0;
+        for (at, position) in run.positions(self.reverse).enumerate() {
+            if self.accepts(slots[position], Some((&run, position))) {
+                batch[kept] = batch[at];
+                kept += 1;
             }
-        }
-        if let State::Scan(_, current) = &mut self.state {
-            *current = Some(run);
         }
         kept
     }
 
-    /// Whether the scan returns the objects of all entries in its range.
-    fn returns_every_entry(&self) -> bool {
-        let ScanPlan::One(scan) = &self.plan else {
-            return false;
-        };
-        scan.residual.is_empty() && (scan.index.is_none() || scan.range.exact)
-    }
-
-    /// Returns the rest of the current leaf, or the part of the next one that is in the range.
-    fn next_run(&mut self) -> Found<'a> {
-        let range_scan = &self.plan.as_slice()[self.at];
-        let (start, end) = range_scan.range.bounds();
-        match &mut self.state {
-            State::Done => Found::End,
-            State::NotStarted if range_scan.range.exact => {
-                // A unique key has at most one object, so a lookup is enough.
-                let slot = match range_scan.index {
-                    None => self.table.slot(start),
-                    Some(index) if self.table.def().indexes()[index].unique => {
-                        self.table.holder(index, start)
-                    }
-                    Some(_) => {
-                        self.state =
-                            State::Scan(self.table.scan(range_scan.index, self.reverse), None);
-                        return self.next_run();
-                    }
-                };
-                self.state = State::Done;
-                slot.map_or(Found::End, Found::Slot)
-            }
-            State::NotStarted => {
-                self.state = State::Scan(self.table.scan(range_scan.index, self.reverse), None);
-                self.next_run()
-            }
-            State::Scan(_, Some(run)) if run.from < run.to => Found::Run(*run),
-            State::Scan(scan, _) => self
-                .table
-                .next_run(range_scan.index, scan, (start, end))
-                .map_or(Found::End, Found::Run),
-        }
-    }
-
     /// Whether to return the object of an index entry in the range.
-    fn accepts(&mut self, slot: u32, position: Option<(&Run<'a>, usize)>) -> bool {
-        let entry = position.map(|(run, at)| (run, at, &mut self.first_keys));
-        let found = self.plan.accepts(self.at, self.table, slot, entry);
-        found && (self.plan.as_slice().len() == 1 || self.is_new(slot))
+    fn accepts(&mut self, slot: u32, entry: Option<(&Run<'a>, usize)>) -> bool {
+        self.walk.accepts(self.table, &self.plan, slot, entry)
+            && (self.plan.as_slice().len() == 1 || self.is_new(slot))
     }
 
     /// Whether no other scan returns the object instead of the current one.
@@ -264,18 +194,11 @@ impl<'a, O: Object> Reader<'a, O> {
             // the last one.
             Some(by_key) => {
                 let (scans, object) = (self.plan.as_slice(), self.table.row(slot));
-                !by_key.is_found_after(self.at, scans, self.table.def(), object)
+                !by_key.is_found_after(self.walk.scan(), scans, self.table.def(), object)
             }
             None => self.seen.insert(slot),
         }
     }
-}
-
-/// The next objects of a scan.
-enum Found<'a> {
-    Run(Run<'a>),
-    Slot(u32),
-    End,
 }
 
 impl<O: Object> fmt::Debug for Rows<'_, O> {

@@ -2,11 +2,11 @@
 //!
 //! A plan consists of range scans. Each reads one range of one index, and checks the remaining conditions on each object.
 
-use crate::engine::{Run, Table, TableDef};
+use crate::engine::TableDef;
 use crate::object::Object;
 use crate::object::query::{KeyRange, Plan};
 use crate::view::disjoint::disjoint;
-use crate::view::range_scan::{FirstKeys, RangeScan, matches_all};
+use crate::view::range_scan::RangeScan;
 
 /// The range scans of a query. Most queries have one.
 pub(crate) enum ScanPlan<O> {
@@ -27,6 +27,14 @@ impl<O> ScanPlan<O> {
         }
     }
 
+    /// Returns the further operands of a scan in the order in which they are checked: its own, then those of all scans.
+    pub(crate) fn operands(&self, scan: usize) -> [&[Plan<O>]; 2] {
+        match self {
+            Self::One(scan) => [&scan.residual, &[]],
+            Self::Many { scans, residual } => [&scans[scan].residual, residual],
+        }
+    }
+
     fn into_vec(self) -> Vec<RangeScan<O>> {
         match self {
             Self::One(scan) => vec![scan],
@@ -42,24 +50,6 @@ impl<O> ScanPlan<O> {
                 scans
             }
         }
-    }
-}
-
-impl<O: Object> ScanPlan<O> {
-    /// Whether a scan returns the object of an index entry in its range.
-    pub(crate) fn accepts(
-        &self,
-        scan: usize,
-        table: &Table<O>,
-        slot: u32,
-        entry: Option<(&Run<'_>, usize, &mut FirstKeys)>,
-    ) -> bool {
-        let residual = match self {
-            Self::One(_) => &[][..],
-            Self::Many { residual, .. } => residual,
-        };
-        self.as_slice()[scan].accepts(table, slot, entry)
-            && matches_all(table.def(), residual, table.row(slot))
     }
 }
 

@@ -49,6 +49,7 @@ mod retired;
 mod runs;
 mod saved_state;
 mod schema;
+mod selective;
 mod simulation;
 mod stale_state;
 mod starts;

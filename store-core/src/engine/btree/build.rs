@@ -29,6 +29,7 @@ impl Tree {
             *root = level.pop().map(|child| child.page);
         });
         tree.len = keys.len();
+        tree.repeats = keys.len() - keys.objects;
         tree
     }
 }

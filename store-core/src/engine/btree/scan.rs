@@ -40,6 +40,41 @@ impl<'a> Run<'a> {
     pub(crate) fn slots(&self) -> &'a [u32] {
         node(self.leaf).values()
     }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.from == self.to
+    }
+
+    /// Returns the positions of the entries, in the direction of reading.
+    #[inline]
+    pub(crate) fn positions(&self, reverse: bool) -> impl Iterator<Item = usize> + use<> {
+        let Self { from, to, .. } = *self;
+        (from..to).map(move |at| if reverse { from + to - 1 - at } else { at })
+    }
+
+    /// Removes up to `len` entries in the direction of reading, and returns them.
+    #[inline]
+    pub(crate) fn take(&mut self, len: usize, reverse: bool) -> Self {
+        let (mut taken, len) = (*self, len.min(self.to - self.from));
+        if reverse {
+            self.to -= len;
+            taken.from = self.to;
+        } else {
+            self.from += len;
+            taken.to = self.from;
+        }
+        taken
+    }
+
+    /// Returns the last entry that was [taken](Run::take).
+    pub(crate) const fn previous(&self, reverse: bool) -> Self {
+        let from = if reverse { self.to } else { self.from - 1 };
+        Self {
+            from,
+            to: from + 1,
+            ..*self
+        }
+    }
 }
 
 impl<'a> Scan<'a> {

@@ -18,6 +18,8 @@ pub(in crate::engine) struct SortedKeys {
     /// In insertion order. One more entry at the end marks where the last key ends.
     keys: Vec<KeyEntry>,
     order: Vec<Rank>,
+    /// The number of different slots.
+    pub(super) objects: usize,
 }
 
 /// Where a key starts in `bytes`, and its [`SortedKey::min_prefix_len`]. They share a word, because the keys of all trees are the peak of
@@ -76,16 +78,18 @@ impl SortedKeys {
             bytes: temporary_array(keys * KEY_BYTES),
             keys: temporary_array(keys + 1),
             order: temporary_array(keys),
+            objects: 0,
         }
     }
 
-    /// Adds a key that consists of two parts. The keys must be sorted afterwards.
+    /// Adds a key that consists of two parts. The keys of a slot must follow each other, and all must be sorted afterwards.
     pub(in crate::engine) fn push(&mut self, key: [&[u8]; 2], slot: u32, min_prefix_len: usize) {
         let start = self.bytes.len();
         for part in key {
             self.bytes.extend_from_slice(part);
         }
         let at = to_count(self.keys.len());
+        self.objects += usize::from(self.order.last().is_none_or(|last| last.slot != slot));
         self.keys.push(KeyEntry::new(start, min_prefix_len));
         self.order.push(Rank { head: 0, at, slot });
     }

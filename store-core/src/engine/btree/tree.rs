@@ -132,9 +132,16 @@ impl Tree {
     }
 
     /// Returns the number of keys in a leaf that are smaller than `key`.
-    pub(super) fn lower_bound(&self, leaf: &Page, key: &[u8], full: &dyn FullKeys) -> usize {
+    pub(in crate::engine) fn lower_bound(
+        &self,
+        leaf: &Page,
+        key: &[u8],
+        full: &dyn FullKeys,
+    ) -> usize {
         let found = node(leaf).search(key);
-        if found.is_prefix && self.full_key(leaf, found.at - 1, full).as_slice() >= key {
+        if found.is_equal
+            || found.is_prefix && self.full_key(leaf, found.at - 1, full).as_slice() >= key
+        {
             found.at - 1
         } else {
             found.at

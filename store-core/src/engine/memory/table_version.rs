@@ -11,6 +11,8 @@ pub(in crate::engine) struct Tree {
     pub(super) owner: Owner,
     /// Number of entries.
     pub(in crate::engine) len: usize,
+    /// Number of entries beyond the first one of each object. The table counts them.
+    pub(in crate::engine) repeats: usize,
     /// Size of its pages in bytes.
     pub(in crate::engine) bytes: usize,
 }
@@ -27,6 +29,7 @@ impl Tree {
             root: None,
             owner: Owner { table: 0, stamp: 0 },
             len: 0,
+            repeats: 0,
             bytes: 0,
         }
     }

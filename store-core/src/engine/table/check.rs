@@ -13,7 +13,7 @@ use super::Table;
 pub(super) fn check_table<O: Object>(table: &Table<O>) {
     let name = O::TABLE;
     let mut expected = vec![0; table.def().indexes().len()];
-    let mut rows = 0;
+    let (mut rows, mut repeats) = (0, expected.clone());
     let mut keys = KeySet::default();
     table.for_each_row(&mut |slot, object| {
         rows += 1;
@@ -42,6 +42,7 @@ pub(super) fn check_table<O: Object>(table: &Table<O>) {
             );
             expected[index] += 1;
         }
+        keys.repeats().for_each(|index| repeats[index] += 1);
     });
     assert_eq!(
         rows,
@@ -55,6 +56,11 @@ pub(super) fn check_table<O: Object>(table: &Table<O>) {
             table.tree(Some(index)).len,
             expected,
             "{name}: index {index_name} has no entry without an object"
+        );
+        assert_eq!(
+            table.tree(Some(index)).repeats,
+            repeats[index],
+            "{name}: index {index_name} counts the further keys of its objects"
         );
         check_tree(table.tree(Some(index)), &table.full_keys(Some(index)));
     }

@@ -119,3 +119,12 @@ pub(super) fn insert_entry<O: Object>(
         &full,
     );
 }
+
+/// Notes in the trees that an object's keys have changed.
+pub(super) fn count_repeats(trees: &mut [Tree], old_keys: &KeySet, keys: &KeySet) {
+    old_keys
+        .repeats()
+        .for_each(|index| trees[1 + index].repeats -= 1);
+    keys.repeats()
+        .for_each(|index| trees[1 + index].repeats += 1);
+}

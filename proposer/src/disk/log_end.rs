@@ -12,11 +12,9 @@ use crate::advice::SALVAGE_ADVICE;
 use crate::disk::files::open_file;
 use crate::disk::flush::flush_file;
 use crate::disk::record::{Fields, Reader};
-use crate::disk::state_dir::StateDir;
+use crate::disk::state_dir::{LOG_END, StateDir};
 use crate::disk::torn;
 use crate::{Stamp, StartError, Version};
-
-pub(super) const LOG_END: &str = "log-end";
 
 /// The type of the file in its [`Stamp`].
 const MAGIC: [u8; 8] = *b"STATEEND";

@@ -29,7 +29,6 @@ use crate::disk::durable::create_dir;
 use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{failed, if_found, open_file};
 use crate::disk::flush::OpenDir;
-use crate::disk::log_end::LOG_END;
 use crate::disk::record::damage;
 use crate::disk::saved;
 use crate::disk::vault::Vault;
@@ -163,6 +162,9 @@ pub fn has_log(dir: &Path) -> bool {
     let mut files = dir.join("log").read_dir().into_iter().flatten().flatten();
     files.any(|file| file.path().extension().is_some_and(|end| end == "wal"))
 }
+
+/// The file that notes the end of the log.
+pub(super) const LOG_END: &str = "log-end";
 
 /// Fails unless a directory has a log, the note of its end, or a saved state. Reads none of them.
 pub(crate) fn expect_journal(dir: &Path) -> Result<(), StartError> {

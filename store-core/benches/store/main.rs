@@ -124,6 +124,18 @@ fn reads(criterion: &mut Criterion, store: &Store<Jobs>, ids: &[String]) {
     group.bench_function(BenchmarkId::new("scan", JOBS), |bencher| {
         bencher.iter(|| sum(Query::all()));
     });
+    // Each finds the jobs of one worker. All jobs have the tag.
+    group.throughput(Throughput::Elements((JOBS / WORKERS).into()));
+    let (tagged, worker) = (Job::BY_TAGS.eq("batch"), Job::BY_WORKER.eq("worker-007"));
+    for (name, first, other) in [
+        ("smaller_first", &worker, &tagged),
+        ("larger_first", &tagged, &worker),
+        ("range_first", &Job::BY_NAME.all(), &worker),
+    ] {
+        group.bench_function(BenchmarkId::new("and", name), |bencher| {
+            bencher.iter(|| sum(first.clone().and(other.clone())));
+        });
+    }
 }
 
 fn watches(criterion: &mut Criterion, store: &Store<Jobs>, ids: &[String]) {

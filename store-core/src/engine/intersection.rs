@@ -3,8 +3,10 @@
 //! The range that is behind skips to the next entry of the other one. Two entries belong to the same object if they have the same slot.
 //! Otherwise the bytes in their leaves usually tell which comes first, so few objects are read.
 
+use std::cmp::Ordering;
+
 use crate::object::Object;
-use crate::object::key::KeyBuf;
+use crate::object::key::{KeyBuf, common_prefix_len};
 use crate::object::query::KeyRange;
 
 use super::btree::scan::{Run, Scan};
@@ -34,17 +36,31 @@ pub(crate) enum Meeting<'a> {
 }
 
 struct Side<'a> {
-    index: Option<usize>,
     tree: &'a Tree,
     reverse: bool,
     value: Vec<u8>,
     /// The range of `scan`.
-    range: KeyRange,
+    start: Vec<u8>,
+    end: Option<Vec<u8>>,
     scan: Scan<'a>,
     /// What is left of the current leaf.
     run: Option<Run<'a>>,
-    /// The key of the next entry, or its first bytes.
+    /// The slot of the next entry, and its key or the first bytes of that.
+    slot: u32,
     key: Vec<u8>,
+}
+
+/// The keys in the range of a side. They need no function of an index, which may be slow.
+struct SideKeys<'k> {
+    value: &'k [u8],
+    primary: &'k dyn FullKeys,
+}
+
+impl FullKeys for SideKeys<'_> {
+    fn for_each_key(&self, slot: u32, visit: &mut dyn FnMut(&[u8])) {
+        self.primary
+            .for_each_key(slot, &mut |key| visit(&[self.value, key].concat()));
+    }
 }
 
 impl<O: Object> Table<O> {
@@ -66,105 +82,114 @@ impl<O: Object> Table<O> {
         intersection: &mut Intersection<'a>,
         want: usize,
     ) -> Option<Meeting<'a>> {
-        let [first, other] = &intersection.0;
-        let (first, other) = (self.full_keys(first.index), self.full_keys(other.index));
-        intersection.next(want, [&first, &other], &self.full_keys(None))
+        intersection.next(want, &self.full_keys(None))
     }
 }
 
 impl<'a> Intersection<'a> {
-    fn next(
-        &mut self,
-        want: usize,
-        full: [&dyn FullKeys; 2],
-        primary: &dyn FullKeys,
-    ) -> Option<Meeting<'a>> {
+    fn next(&mut self, want: usize, primary: &dyn FullKeys) -> Option<Meeting<'a>> {
         let [first, other] = &mut self.0;
         let reverse = first.reverse;
-        let (mut own, mut others) = (first.run(full[0])?, other.run(full[1])?);
+        let (mut own, mut others) = (first.run(primary)?, other.run(primary)?);
         let pairs = own.positions(reverse).zip(others.positions(reverse));
         let slots = (own.slots(), others.slots());
         let common = pairs
             .take(want)
             .take_while(|(a, b)| slots.0[*a] == slots.1[*b])
             .count();
-        let heads = [
+        let (head, other_head) = (
             own.take(common.max(1), reverse),
             others.take(common.max(1), reverse),
-        ];
+        );
         if common > 0 {
             (first.run, other.run) = (Some(own), Some(others));
-            return Some(Meeting::Both(heads[0]));
+            return Some(Meeting::Both(head));
         }
-        first.read_key(heads[0]);
-        other.read_key(heads[1]);
-        first.complete_key(heads[0], other, primary);
-        other.complete_key(heads[1], first, primary);
-        // The other key may have grown.
-        first.complete_key(heads[0], other, primary);
-        if (first.primary() < other.primary()) == reverse {
-            other.skip_to(first.primary(), others, full[1]);
+        first.read_key(slots.0, head);
+        other.read_key(slots.1, other_head);
+        let mut order = first.order(other);
+        if order.is_none() {
+            first.complete_key(primary);
+            other.complete_key(primary);
+            order = first.order(other);
+        }
+        if (order == Some(Ordering::Less)) == reverse {
+            other.skip_to(first, others, primary);
             Some(Meeting::OnlyOther)
         } else {
-            first.skip_to(other.primary(), own, full[0]);
-            Some(Meeting::OnlyFirst(heads[0]))
+            first.skip_to(other, own, primary);
+            Some(Meeting::OnlyFirst(head))
         }
     }
 }
 
 impl<'a> Side<'a> {
     fn new(tree: &'a Tree, operand: &Operand<'_>, reverse: bool) -> Self {
+        let (start, end) = operand.range.bounds();
         Self {
-            index: operand.index,
             tree,
             reverse,
             value: operand.value.to_vec(),
-            range: operand.range.clone(),
+            start: start.to_vec(),
+            end: end.map(<[u8]>::to_vec),
             scan: Scan::new(tree, reverse),
             run: None,
+            slot: 0,
             key: Vec::new(),
         }
     }
 
     /// Returns the rest of the current leaf, or the entries of the next one.
-    fn run(&mut self, full: &dyn FullKeys) -> Option<Run<'a>> {
+    #[inline]
+    fn run(&mut self, primary: &dyn FullKeys) -> Option<Run<'a>> {
         if self.run.is_none_or(|run| run.is_empty()) {
-            let (start, end) = self.range.bounds();
-            self.run = self.scan.next(start, end, full);
+            let (start, end, value) = (&self.start, self.end.as_deref(), &self.value);
+            self.run = self.scan.next(start, end, &SideKeys { value, primary });
         }
         self.run
     }
 
-    /// Returns as much as is known of the primary key of the next entry.
-    fn primary(&self) -> &[u8] {
-        self.key.get(self.value.len()..).unwrap_or_default()
-    }
-
-    fn read_key(&mut self, head: Run<'_>) {
+    fn read_key(&mut self, slots: &[u32], head: Run<'_>) {
+        self.slot = slots[head.from];
         self.key.clear();
         node(head.leaf()).push_key(head.from, &mut self.key);
     }
 
-    /// Reads the primary key from the object, if the known bytes do not tell it from that of the other side.
-    fn complete_key(&mut self, head: Run<'_>, other: &Self, primary: &dyn FullKeys) {
-        if other.primary().starts_with(self.primary()) {
-            self.key.clone_from(&self.value);
-            primary.for_each_key(head.slots()[head.from], &mut |key| {
-                self.key.extend_from_slice(key);
-            });
+    /// Reads the rest of the key from the object.
+    fn complete_key(&mut self, primary: &dyn FullKeys) {
+        self.key.truncate(self.value.len());
+        primary.for_each_key(self.slot, &mut |key| self.key.extend_from_slice(key));
+    }
+
+    /// Returns as much as is known of the primary key of the next entry. A leaf always stores the whole value.
+    fn primary(&self) -> &[u8] {
+        &self.key[self.value.len()..]
+    }
+
+    /// Compares the primary keys of the next entries, if the known bytes differ.
+    fn order(&self, other: &Self) -> Option<Ordering> {
+        let at = common_prefix_len(self.primary(), other.primary());
+        Some(self.primary().get(at)?.cmp(other.primary().get(at)?))
+    }
+
+    /// Replaces the key by the bound of the entries that are not behind the other side.
+    fn aim_at(&mut self, ahead: &Self) {
+        self.key.truncate(self.value.len());
+        self.key.extend_from_slice(ahead.primary());
+        if self.reverse {
+            let after = KeyBuf::from(&self.key[..]).after();
+            let after = after.expect("a greater key because the current entry has one");
+            after.as_slice().clone_into(&mut self.key);
         }
     }
 
-    /// Continues at the first entry that does not precede all primary keys with this prefix. `rest` follows the current entry.
-    fn skip_to(&mut self, primary: &[u8], mut rest: Run<'a>, full: &dyn FullKeys) {
-        let mut bound = KeyBuf::from(&self.value[..]);
-        bound.push_raw(primary);
-        if self.reverse {
-            bound = bound
-                .after()
-                .expect("a greater key because the current entry has one");
-        }
-        let at = self.tree.lower_bound(rest.leaf(), bound.as_slice(), full);
+    /// Skips the entries that are behind the other side. `rest` follows the current entry.
+    fn skip_to(&mut self, ahead: &mut Self, mut rest: Run<'a>, primary: &dyn FullKeys) {
+        self.aim_at(ahead);
+        let value = &self.value;
+        let at = self
+            .tree
+            .lower_bound(rest.leaf(), &self.key, &SideKeys { value, primary });
         if self.reverse {
             rest.to = at.clamp(rest.from, rest.to);
         } else {
@@ -172,12 +197,16 @@ impl<'a> Side<'a> {
         }
         self.run = Some(rest);
         if rest.is_empty() {
-            self.scan = Scan::new(self.tree, self.reverse);
-            if self.reverse {
-                self.range.end = Some(bound);
+            // With only a prefix, the search could end in an earlier leaf, and a second one would follow.
+            ahead.complete_key(primary);
+            self.aim_at(ahead);
+            let bound = if self.reverse {
+                self.end.get_or_insert_default()
             } else {
-                self.range.start = bound;
-            }
+                &mut self.start
+            };
+            bound.clone_from(&self.key);
+            self.scan.skip();
         }
     }
 }

@@ -226,7 +226,7 @@ impl<O> Query<O> {
     /// a few for each further operand, it counts the entries of the others:
     ///
     /// - Single keys of indexes and ranges of primary keys are all in the order of the primary key. If the scanned range and the smallest
-    ///   other operand are of this kind, they skip to each other's entries, and read almost no object. A page then costs no more than it
+    ///   other operand are of this kind, they skip to each other's entries, and read almost no object. A page then costs about what it
     ///   would with the operands swapped. If the other operand is more than eight times as large, the scan just goes on.
     /// - Otherwise the scan goes on until it has rejected m objects. If more than m entries are left, it then sorts the m objects of that
     ///   operand into its own order. That takes memory for their keys, and each page does it again.

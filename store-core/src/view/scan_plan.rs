@@ -90,7 +90,7 @@ pub(crate) fn plan_scans<O: Object>(def: &TableDef<O>, plan: Plan<O>) -> ScanPla
 }
 
 /// Whether ranges of indexes are enough to find all objects of a plan.
-fn has_ranges<O>(plan: &Plan<O>) -> bool {
+pub(super) fn has_ranges<O>(plan: &Plan<O>) -> bool {
     match plan {
         Plan::All | Plan::Not(_) | Plan::Filter(_) => false,
         Plan::Primary(_) | Plan::Range { .. } => true,

@@ -6,8 +6,9 @@ use crate::engine::{BATCH, Intersection, Operand, Table};
 use crate::object::Object;
 use crate::object::query::{KeyRange, Plan};
 use crate::view::range_scan::RangeScan;
+use crate::view::scan_plan::has_ranges;
 
-/// A scan rejects this many objects before it looks for a shortcut.
+/// A scan rejects this many objects before it looks for a shortcut, and takes none for this many entries.
 pub(super) const PATIENCE: usize = 16;
 /// Counting the entries of a range takes as long as rejecting this many objects.
 const REJECTIONS_PER_COUNT: usize = 4;
@@ -46,29 +47,30 @@ impl<O: Object> Table<O> {
         rejected: usize,
         left: &dyn Fn() -> usize,
     ) -> Advice<'p> {
-        let mut budget = rejected / REJECTIONS_PER_COUNT;
-        let mut smallest = None::<Smallest<'_>>;
-        if !operands
-            .into_iter()
-            .flatten()
-            .all(|operand| fits(operand, &mut budget))
-        {
+        let (operands, mut budget) = (
+            operands.into_iter().flatten(),
+            rejected / REJECTIONS_PER_COUNT,
+        );
+        if !operands.clone().all(|operand| fits(operand, &mut budget)) {
             return Advice::Scan(2 * rejected);
         }
-        for (at, operand) in operands.into_iter().flatten().enumerate() {
-            if let Some(cover) = self.cover(operand)
-                && smallest
-                    .as_ref()
-                    .is_none_or(|it| cover.entries < it.cover.entries)
-            {
-                let proven = matches!(operand, Plan::Primary(_) | Plan::Range { .. }).then_some(at);
-                smallest = Some(Smallest { cover, proven });
-            }
-        }
-        let Some(smallest) = smallest else {
+        let left = if operands.clone().any(has_ranges) {
+            left()
+        } else {
+            0
+        };
+        let covers = operands.enumerate().filter_map(|(at, operand)| {
+            let proven = matches!(operand, Plan::Primary(_) | Plan::Range { .. }).then_some(at);
+            let cover = self.cover(operand)?;
+            Some(Smallest { cover, proven })
+        });
+        let Some(smallest) = (left > PATIENCE)
+            .then(|| covers.min_by_key(|it| it.cover.entries))
+            .flatten()
+        else {
             return Advice::Scan(usize::MAX);
         };
-        let (entries, left) = (smallest.cover.entries, left());
+        let entries = smallest.cover.entries;
         let is_in_order = matches!(smallest.cover.ranges[..], [(index, range)] if self.is_by_primary_key(index, range));
         if is_in_order
             && self.is_by_primary_key(scan.index, &scan.range)

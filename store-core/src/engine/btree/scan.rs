@@ -88,7 +88,12 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Returns the entries of the next leaf that lie in the range. Every call must pass the same range.
+    /// Lets the range begin later from the next call on, in the direction of the scan.
+    pub(in crate::engine) const fn skip(&mut self) {
+        self.state = State::NotStarted;
+    }
+
+    /// Returns the entries of the next leaf that lie in the range. Every call must pass the same range, unless it [skips](Scan::skip).
     pub(in crate::engine) fn next(
         &mut self,
         start: &[u8],
@@ -130,8 +135,18 @@ impl<'a> Scan<'a> {
 
     /// Descends to the leaf that a key belongs to, or to the last leaf if there is no key.
     fn first(&mut self, key: Option<&[u8]>) -> Option<&'a Page> {
-        let root = self.tree.root()?;
-        Some(self.descend(root, |page| {
+        let mut top = self.tree.root()?;
+        // After a skip, the search begins at the lowest page of the path that reaches beyond the key.
+        while let (Some(up), Some(key)) = (self.depth.checked_sub(1), key) {
+            let (page, _) = self.path[up].expect("every level of the path is set");
+            let (at, last) = (child(page, key), page.boxes().len() - 1);
+            if up == 0 || at != if self.reverse { 0 } else { last } {
+                (self.path[up], top) = (Some((page, at)), &page.boxes()[at]);
+                break;
+            }
+            self.depth = up;
+        }
+        Some(self.descend(top, |page| {
             key.map_or(page.boxes().len() - 1, |key| child(page, key))
         }))
     }

@@ -105,6 +105,35 @@ fn counting_reads_only_the_paths_to_both_ends() {
     }
 }
 
+/// A scan of the larger key would give the same result, and read all its leaves.
+#[test]
+fn an_intersection_reads_only_the_leaves_near_the_smaller_key() {
+    const THINGS: usize = 30_000;
+    let alive = Arc::default();
+    let (is_large, is_small) = (
+        |number: usize| number % 5 != 2,
+        |number: usize| number % 1_999 < 2,
+    );
+    let things = (0..THINGS).map(|number| {
+        let groups = [u8::from(is_large(number)), 2 + u8::from(is_small(number))];
+        thing(&id(number), &id(number), &groups, &alive)
+    });
+    let table = Table::from_objects(things).unwrap();
+    assert_eq!(height(&table, Some(1)), 3);
+    let both = (0..THINGS).filter(|number| is_large(*number) && is_small(*number));
+    let (mut expected, mut query): (Vec<_>, _) = (
+        both.map(id).collect(),
+        BY_GROUP.eq(&[1]).and(BY_GROUP.eq(&[3])),
+    );
+    for _ in ["forwards", "backwards"] {
+        let found = || table.find(query.clone()).map(|thing| thing.id.clone());
+        let visits = count_page_reads(|| assert_eq!(found().collect::<Vec<_>>(), expected));
+        assert!(visits < 25 * expected.len(), "{visits} page reads");
+        expected.reverse();
+        query = query.rev();
+    }
+}
+
 /// A get without a hint gives the same result, only slower. The keys differ in few bits, which a weak hash would not spread.
 /// Full buckets drop some hints at each size that the table passes.
 #[test]

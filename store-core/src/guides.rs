@@ -7,7 +7,7 @@
 //! | release a new version of your program | [Changing a table](changing_a_table) |
 //! | replicate your tables over several machines | `proposer_raft::three_members` |
 //! | connect another log, or feed a read replica | [Writing a proposer](writing_a_proposer) |
-//! | move from another store | coming from [go-memdb](from_go_memdb), [statedb](from_statedb) or [`SwarmKit`](from_swarmkit) |
+//! | move from another store | coming from [SQL](from_sql), [go-memdb](from_go_memdb), [statedb](from_statedb) or [`SwarmKit`](from_swarmkit) |
 
 /// Declares the module of a guide.
 ///
@@ -21,6 +21,7 @@ macro_rules! guide {
         /// [Index::range]: crate::Index::range
         /// [JournalOptions]: proposer::JournalOptions::payload_bytes_max
         /// [Object]: trait@crate::Object
+        /// [Query::and]: crate::Query::and
         /// [Query::or]: crate::Query::or
         /// [Query::rev]: crate::Query::rev
         /// [Read::find]: crate::Read::find
@@ -63,6 +64,8 @@ guide!(writing_a_proposer, "../guides/writing_a_proposer.md");
 guide!(changing_a_table, "../guides/changing_a_table.md");
 #[cfg(not(doctest))]
 guide!(from_go_memdb, "../guides/from_go_memdb.md");
+#[cfg(not(doctest))]
+guide!(from_sql, "../guides/from_sql.md");
 #[cfg(not(doctest))]
 guide!(from_statedb, "../guides/from_statedb.md");
 #[cfg(not(doctest))]

@@ -2,6 +2,7 @@
 //! [watching]: guides::watching
 //! [changing a table]: guides::changing_a_table
 //! [writing a proposer]: guides::writing_a_proposer
+//! [SQL]: guides::from_sql
 //! [go-memdb]: guides::from_go_memdb
 //! [statedb]: guides::from_statedb
 //! [SwarmKit]: guides::from_swarmkit
@@ -56,6 +57,8 @@ pub use object::key::{KeyPart, UnsizedKeyPart};
 #[cfg(feature = "derive")]
 pub use object::messagepack;
 pub use object::meta::Meta;
+#[doc(hidden)]
+pub use object::point_in_time::PointInTime;
 pub use object::query::Query;
 pub use object::reference::ReferenceError;
 #[doc(no_inline)]

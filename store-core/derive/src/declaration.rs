@@ -191,12 +191,6 @@ impl<'a> Declaration<'a> {
             let needs = "an object has one time of expiry; use `#[index]` for further times";
             return Err(Error::new_spanned(attribute, needs));
         }
-        let time = key_type::optional(&field.ty).unwrap_or(&field.ty);
-        if key_type::last_name(time).as_deref() != Some("SystemTime") {
-            let needs =
-                "a field with `#[expires]` must have the type `SystemTime` or `Option<SystemTime>`";
-            return Err(Error::new_spanned(&field.ty, needs));
-        }
         self.expires = Some(self.index_of(attribute, field)?);
         Ok(())
     }

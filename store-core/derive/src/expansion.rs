@@ -139,14 +139,18 @@ fn encoding(options: &Options) -> TokenStream {
 }
 
 fn expires(name: &Ident, index: &Index<'_>) -> TokenStream {
-    let (field, span) = (&index.parts[0].field.ident, at(index.span));
-    let constant = Ident::new(&index.constant(), span);
+    let (part, span) = (&index.parts[0], at(index.span));
+    let (field, constant) = (&part.field.ident, Ident::new(&index.constant(), span));
+    let optional = key_type::optional(&part.ty);
+    let of = optional.unwrap_or(&part.ty);
+    let time = optional.map_or_else(|| quote!(&self.#field), |_| quote!(self.#field.as_ref()?));
     quote_spanned! {span=>
         impl __store::Expires for #name {
-            const BY_EXPIRY: __store::Index<Self, ::std::time::SystemTime> = Self::#constant;
+            const BY_EXPIRY: __store::Index<Self, ::std::time::SystemTime> =
+                Self::#constant.by_system_time(|object, keys| keys.extend(&__store::Expires::expires_at(object)));
 
             fn expires_at(&self) -> ::std::option::Option<::std::time::SystemTime> {
-                ::std::convert::From::from(self.#field)
+                ::std::option::Option::Some(<#of as __store::PointInTime>::system_time(#time))
             }
         }
     }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeBounds;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use crate::object::key::{Key, KeyBuf, PrefixKey};
 use crate::object::key_set::{KeySet, with_key_sets};
@@ -73,6 +74,22 @@ impl<O, K: ?Sized> Index<O, K> {
     #[must_use]
     pub const fn with_parts(self, parts: &'static str) -> Self {
         Self { parts, ..self }
+    }
+
+    /// Only `#[derive(Object)]` calls this. Returns the same index for queries by `SystemTime`, whose encoding all points in time have.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn by_system_time(
+        self,
+        extract: fn(&O, &mut Keys<'_, SystemTime>),
+    ) -> Index<O, SystemTime> {
+        Index {
+            name: self.name,
+            unique: self.unique,
+            extract,
+            is_unchanged: self.is_unchanged,
+            parts: self.parts,
+        }
     }
 
     /// Returns the name of the index, which is unique within its table.

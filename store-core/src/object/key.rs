@@ -7,13 +7,12 @@
 //! Encodings: a string is its bytes, with `0x00` escaped as `0x00 0xff`, then `0x00 0x00`. An unsigned integer is
 //! big-endian. So is a signed one, with the sign bit flipped. An array of bytes is its bytes. A tuple is its parts in order.
 //! `None` is a 0, and `Some` a 1 before its value. `Reverse` inverts every bit of its value. A time is its seconds, then its nanoseconds.
-//! `std_keys.rs` has addresses, characters and further integers.
+//! `std_keys.rs` has addresses, characters and further integers, and `crate_keys.rs` the types of other crates.
 
 use std::cmp::Reverse;
 use std::marker::PhantomData;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use crate::object::meta::seconds;
 use crate::object::order;
 
 /// Maximum length of an encoded key, in bytes. Longer keys are rejected with an error.
@@ -222,7 +221,8 @@ impl std::fmt::Debug for KeyBuf {
 /// A type that objects can be looked up by.
 ///
 /// Strings, bytes, `bool`, `char`, integers (also `NonZero`), times, durations, and IP and socket addresses are keys. So are options,
-/// tuples and the `Reverse` of keys.
+/// tuples and the `Reverse` of keys. The features `chrono`, `time`, `jiff`, `ipnet` and `uuid` add the times, dates, networks and IDs of
+/// those crates. For any other type, wrap it and implement this trait, as the guide "Coming from SQL" does for a float.
 ///
 /// # Correctness
 /// - *Order-preserving*: `a < b` exactly if the encoded form of `a` is smaller than that of `b`.
@@ -232,7 +232,9 @@ impl std::fmt::Debug for KeyBuf {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a key",
     label = "this type cannot be a key",
-    note = "derive or implement `store_core::Key` for your own type, or write an `Index` that computes a key of another type"
+    note = "for a type of `chrono`, `time`, `jiff`, `ipnet` or `uuid`, enable the feature of that name in `statehouse` or `store-core`",
+    note = "for your own type, add `#[derive(Key)]`; for any other, write an `Index` that computes a key, or wrap it and implement `Key`, \
+            as the guide \"Coming from SQL\" does for a float"
 )]
 pub trait Key {
     /// Appends the encoded form.
@@ -361,13 +363,6 @@ impl<const N: usize> Key for [u8; N] {
     }
 }
 
-#[cfg(feature = "uuid")]
-impl Key for uuid::Uuid {
-    fn encode(&self, out: &mut KeyBuf) {
-        out.push_raw(self.as_bytes());
-    }
-}
-
 impl<K: Key + ?Sized> Key for &K {
     fn encode(&self, out: &mut KeyBuf) {
         (**self).encode(out);
@@ -407,12 +402,6 @@ macro_rules! signed {
 
 unsigned!(u8, u16, u32, u64, u128);
 signed!(i8, i16, i32, i64, i128);
-
-impl Key for SystemTime {
-    fn encode(&self, out: &mut KeyBuf) {
-        seconds(*self).encode(out);
-    }
-}
 
 impl Key for Duration {
     fn encode(&self, out: &mut KeyBuf) {

@@ -28,12 +28,12 @@ pub struct Meta {
 /// Encodes a missing time.
 const NEVER: i128 = i128::MIN;
 /// Nanoseconds in a second.
-const SECOND: u32 = 1_000_000_000;
+pub(super) const SECOND: u32 = 1_000_000_000;
 
 const TOO_FAR: &str = "the time of an object is beyond what the clock can show";
 
 /// A time: seconds since 1970, rounded down, and nanoseconds.
-type Seconds = (i64, u32);
+pub(super) type Seconds = (i64, u32);
 
 impl Meta {
     /// Appends a 40-byte encoding, for implementations of [`Object::encode`](crate::Object::encode) that have no format
@@ -78,7 +78,7 @@ pub(super) fn seconds(time: SystemTime) -> Seconds {
     }
 }
 
-fn time((seconds, nanos): Seconds) -> Result<SystemTime, DecodeError> {
+pub(super) fn time((seconds, nanos): Seconds) -> Result<SystemTime, DecodeError> {
     let whole = Duration::from_secs(seconds.unsigned_abs());
     let time = if seconds < 0 {
         SystemTime::UNIX_EPOCH.checked_sub(whole)

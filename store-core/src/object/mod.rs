@@ -3,6 +3,7 @@
 pub(crate) mod compound;
 #[cfg(feature = "derive")]
 mod content_hash;
+mod crate_keys;
 pub(crate) mod error;
 pub(crate) mod fnv;
 pub(crate) mod index;
@@ -16,6 +17,7 @@ pub(crate) mod nesting;
 pub(crate) mod order;
 #[cfg(feature = "derive")]
 mod plain;
+pub(crate) mod point_in_time;
 pub(crate) mod primary_key;
 pub(crate) mod query;
 pub(crate) mod reference;

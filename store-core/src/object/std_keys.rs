@@ -7,7 +7,8 @@ use crate::object::key::{Key, KeyBuf};
 
 /// Implements [`Key`] by converting to another key.
 macro_rules! encoded_as {
-    ($($type:ty: |$value:ident| $key:expr;)+) => {$(
+    ($($(#[$feature:meta])* $type:ty: |$value:ident| $key:expr;)+) => {$(
+        $(#[$feature])*
         impl Key for $type {
             fn encode(&self, out: &mut KeyBuf) {
                 let $value = *self;
@@ -16,6 +17,7 @@ macro_rules! encoded_as {
         }
     )+};
 }
+pub(super) use encoded_as;
 
 encoded_as! {
     // The same width on every platform.

@@ -17,7 +17,7 @@ use crate::view::read::Read;
 /// - [`Object::indexes`] lists [`Expires::BY_EXPIRY`], and the only key of an object in it is [`Expires::expires_at`].
 #[diagnostic::on_unimplemented(
     message = "objects of `{Self}` do not expire",
-    note = "put `#[expires]` before a field of type `SystemTime` or `Option<SystemTime>`"
+    note = "put `#[expires]` before the field that has the time, such as a `SystemTime` or an `Option<SystemTime>`"
 )]
 pub trait Expires: Object {
     /// Finds objects by their time of expiry.

@@ -11,12 +11,12 @@ use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 use store_core::{Index, Key, KeyBuf, Meta, Object, PrefixKey, Query, Table};
 
-fn form<K: Key + ?Sized>(key: &K) -> Vec<u8> {
+pub(crate) fn form<K: Key + ?Sized>(key: &K) -> Vec<u8> {
     KeyBuf::of(key).as_slice().to_vec()
 }
 
 /// Strings that include NUL and 0xff bytes, empty strings, and long ones.
-fn bytes() -> impl Strategy<Value = Vec<u8>> {
+pub(crate) fn bytes() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         prop::collection::vec(
             prop_oneof![Just(0_u8), Just(1), Just(0xfe), Just(0xff)],
@@ -26,7 +26,7 @@ fn bytes() -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-fn check<K: Key + Ord + fmt::Debug>(a: &K, b: &K) -> Result<(), TestCaseError> {
+pub(crate) fn check<K: Key + Ord + fmt::Debug>(a: &K, b: &K) -> Result<(), TestCaseError> {
     let (form_a, form_b) = (form(a), form(b));
     prop_assert_eq!(a.cmp(b), form_a.cmp(&form_b), "{:?} and {:?}", a, b);
     prop_assert!(

@@ -8,6 +8,7 @@ mod bounds;
 mod changing_a_table;
 mod corpus;
 mod costs;
+mod crate_keys;
 mod delete_where;
 #[expect(deprecated, reason = "it tests that these methods keep working")]
 mod deprecated;

@@ -12,6 +12,8 @@ mod guides {
     mod changing_a_table {}
     #[doc = include_str!("../../../store-core/guides/from_go_memdb.md")]
     mod from_go_memdb {}
+    #[doc = include_str!("../../../store-core/guides/from_sql.md")]
+    mod from_sql {}
     #[doc = include_str!("../../../store-core/guides/from_statedb.md")]
     mod from_statedb {}
     #[doc = include_str!("../../../store-core/guides/watching.md")]

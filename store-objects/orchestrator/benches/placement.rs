@@ -50,7 +50,7 @@ fn successors() {
             let (cluster, case) = (&mut clusters[size], &cases[size][index]);
             let tasks = cluster.some_tasks(case, ENDS);
             let all = time(|| tasks.iter().for_each(|task| cluster.end(case, task)));
-            all / tasks.len().try_into().unwrap()
+            all / u32::try_from(tasks.len()).unwrap()
         });
     }
 }

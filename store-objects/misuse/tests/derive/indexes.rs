@@ -59,8 +59,6 @@ struct Session {
     #[key]
     id: u64,
     meta: Meta,
-    #[expires]
-    seconds: u64,
     #[expires(after = 60)]
     created: SystemTime,
     #[expires]

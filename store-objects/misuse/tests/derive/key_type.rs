@@ -49,3 +49,12 @@ struct Queued {
 fn main() {
     let _ = Queued::QUEUE.with("acme").with(3_u8);
 }
+
+#[derive(Debug, Serialize, Deserialize, Object)]
+struct Session {
+    #[key]
+    id: u64,
+    meta: Meta,
+    #[expires]
+    seconds: Option<u64>,
+}

@@ -222,17 +222,18 @@ impl<O> Query<O> {
     /// **An *and* costs what its most selective operand costs, in any order.** That is the operand with the fewest index entries, say m.
     /// The indexes count them in O(log n). An *or* has the entries of all its operands; a *not* and a filter do not count.
     ///
-    /// The query begins to scan the range of its first operand, and checks the others on each object. Once it has rejected 16 objects, and
-    /// a few for each further operand, it counts the entries of the others:
+    /// The query begins to scan the first operand that has a range, and checks the others on each object. Once it has rejected 16 objects,
+    /// and a few for each further operand, it counts the entries of the others:
     ///
     /// - Single keys of indexes and ranges of primary keys are all in the order of the primary key. If the scanned range and the smallest
     ///   other operand are of this kind, they skip to each other's entries, and read almost no object. A page then costs about what it
-    ///   would with the operands swapped. If the other operand is more than eight times as large, the scan just goes on.
-    /// - Otherwise the scan goes on until it has rejected m objects. If more than m entries are left, it then sorts the m objects of that
-    ///   operand into its own order. That takes memory for their keys, and each page does it again.
+    ///   would with the operands swapped. The scan just goes on if that operand has over eight times as many entries as the scan has left.
+    /// - Otherwise the scan goes on until it has rejected m objects. It then sorts the m objects of that operand into its own order, unless
+    ///   it has fewer entries left. That takes memory for their keys, and each page does it again. The ranges of a scanned *or* count their
+    ///   rejections together, up to 2m, unless the *and* is itself part of an *or*.
     ///
-    /// So a query reads O(m) entries, and at most about three times as many as the plain scan, also if it stops early. If the first operand
-    /// is an *or*, this holds for each of its ranges. If no operand has a range, the query reads the whole table.
+    /// So a query reads O(m) entries and objects, and at most about three times as many as the plain scan, also if it stops early. If no
+    /// operand has a range, the query reads the whole table.
     ///
     /// A [filter](Query::filter) sees only objects that match the operands before it.
     ///

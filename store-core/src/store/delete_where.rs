@@ -34,8 +34,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Each transaction deletes one [portion](WriteTx::delete_portion) and reads at most 2 000 index entries, and only one is in flight. So
     /// the deletion is not atomic: readers see it proceed, and watchers receive each object. The limit of the query applies to the total.
     ///
-    /// An [*and*](Query::and) sorts only as many objects as fit into those entries. With a larger range as a later operand, it reads all
-    /// entries of its first one.
+    /// An [*and*](Query::and) sorts an operand only if that fits into those entries, which holds up to about 1 000 objects. If its smallest
+    /// operand is a larger range, it reads all entries of its first one.
     ///
     /// If others write meanwhile, the store reads the query again until it finds nothing. It gives up and sets [`more`](Deleted::more)
     /// if a pass finds more than half as many objects as the previous one, because then the others keep adding objects.

@@ -11,6 +11,7 @@ use crate::object::key::KeyBuf;
 use crate::object::query::{KeyRange, Plan};
 use crate::view::disjoint::ScansByKey;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
+use crate::view::shortcut::SharedSort;
 use crate::view::walk::{Piece, Walk};
 
 /// A position in the result of a query: in one of its range scans, after the entry with a key or before all entries.
@@ -68,28 +69,39 @@ impl<O: Object> Cursor<O> {
         after: &Place,
     ) -> impl Iterator<Item = Step<'a, O>> {
         let scans = self.plan.as_slice();
-        (after.scan..scans.len()).flat_map(move |scan| {
-            let at = self.position(scan);
-            let key = after.key.as_deref().filter(|_| scan == after.scan);
-            let start = key.is_none().then_some(Step {
-                scan,
-                piece: None,
-                object: None,
-            });
-            let mut walk = Walk::new(&self.plan, at, key, self.reverse);
-            start.into_iter().chain(iter::from_fn(move || {
-                let piece = walk.next(table, &self.plan, 1)?;
-                // Of several scans that find an object, the first one in forward order returns it.
-                let object = walk.object(table, &self.plan, piece).filter(|object| {
-                    scans.len() == 1 || !self.by_key.is_found_after(at, scans, table.def(), object)
-                });
-                let piece = Some(piece);
-                Some(Step {
-                    scan,
-                    piece,
-                    object,
-                })
-            }))
+        let (mut scan, mut walk, mut shared) = (after.scan, None, SharedSort::new());
+        iter::from_fn(move || {
+            while scan < scans.len() {
+                let at = self.position(scan);
+                let Some(current) = &mut walk else {
+                    let key = after.key.as_deref().filter(|_| scan == after.scan);
+                    walk = Some(Walk::new(&self.plan, at, key, self.reverse));
+                    if key.is_some() {
+                        continue;
+                    }
+                    let (piece, object) = (None, None);
+                    return Some(Step {
+                        scan,
+                        piece,
+                        object,
+                    });
+                };
+                if let Some(piece) = current.next(table, &self.plan, &mut shared, 1) {
+                    // Of several scans that find an object, the first one in forward order returns it.
+                    let object = current.object(table, &self.plan, piece).filter(|object| {
+                        scans.len() == 1
+                            || !self.by_key.is_found_after(at, scans, table.def(), object)
+                    });
+                    let piece = Some(piece);
+                    return Some(Step {
+                        scan,
+                        piece,
+                        object,
+                    });
+                }
+                (scan, walk) = (scan + 1, None);
+            }
+            None
         })
     }
 

@@ -10,6 +10,7 @@ use crate::object::Object;
 use crate::object::key::KeyBuf;
 use crate::object::query::KeyRange;
 use crate::view::range_scan::RangeScan;
+use crate::view::shortlist::Found;
 
 /// The end of a range (exclusive); `None` means up to the last key.
 type End<'k> = Option<&'k [u8]>;
@@ -153,11 +154,47 @@ impl ScansByKey {
         object: &O,
     ) -> bool {
         let mut found = false;
+        self.for_each_entry(scans, def, object, &mut |at, _| found |= at > position);
+        let mut others = self.others.iter().filter(|at| **at > position);
+        found || others.any(|at| scans[*at].finds(def, object))
+    }
+
+    /// Passes each scan without further conditions that returns the object, with the key of the entry at which it does.
+    pub(super) fn locate<O: Object>(
+        &self,
+        scans: &[RangeScan<O>],
+        def: &TableDef<O>,
+        object: &O,
+        found: &mut Found<'_>,
+    ) {
+        let mut firsts = BTreeMap::<usize, Vec<u8>>::new();
+        self.for_each_entry(scans, def, object, &mut |at, key| {
+            if firsts.get(&at).is_none_or(|first| key < first.as_slice()) {
+                firsts.insert(at, key.to_vec());
+            }
+        });
+        for (at, key) in firsts {
+            let mut key = KeyBuf::from(&key[..]);
+            scans[at].end_entry_key(def, object, &mut key);
+            found(at, key.as_slice());
+        }
+    }
+
+    /// Passes each key of an object that a scan without further conditions has in its range, with the position of that scan.
+    fn for_each_entry<O: Object>(
+        &self,
+        scans: &[RangeScan<O>],
+        def: &TableDef<O>,
+        object: &O,
+        visit: &mut dyn FnMut(usize, &[u8]),
+    ) {
         for (index, positions) in &self.by_index {
             let mut look_up = |key: &[u8]| {
                 let next = positions.partition_point(|at| scans[*at].range.bounds().0 <= key);
-                if let Some(at) = next.checked_sub(1).map(|at| positions[at]) {
-                    found |= at > position && scans[at].range.contains(key);
+                if let Some(at) = next.checked_sub(1).map(|at| positions[at])
+                    && scans[at].range.contains(key)
+                {
+                    visit(at, key);
                 }
             };
             match index {
@@ -165,8 +202,6 @@ impl ScansByKey {
                 Some(index) => def.indexes()[*index].keys(object, &mut look_up),
             }
         }
-        let mut others = self.others.iter().filter(|at| **at > position);
-        found || others.any(|at| scans[*at].finds(def, object))
     }
 }
 

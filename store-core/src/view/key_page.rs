@@ -12,6 +12,7 @@ use crate::view::key_token::{Order, Tokens};
 use crate::view::page_start::PageStart;
 use crate::view::pagination::PageError;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
+use crate::view::shortcut::SharedSort;
 use crate::view::walk::{Piece, Walk};
 
 /// One page of a query's result. See [`Read::page_after`](crate::Read::page_after).
@@ -114,8 +115,9 @@ impl<O: Object> Table<O> {
                 .is_some_and(|index| self.def().indexes()[index].unique)
         };
         // Returns the next entry of a walk, by primary key and scan.
-        let head = move |walk: &mut Walk<'a>| loop {
-            let piece = walk.next(self, plan, 1)?;
+        let mut shared = SharedSort::new();
+        let mut head = move |walk: &mut Walk<'a>| loop {
+            let piece = walk.next(self, plan, &mut shared, 1)?;
             let slot = match piece {
                 Piece::Run(run) | Piece::Miss(run) => run.slots()[run.from],
                 Piece::Slot(slot) => slot,

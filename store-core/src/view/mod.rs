@@ -13,5 +13,6 @@ pub(crate) mod read;
 pub(crate) mod rows;
 pub(crate) mod scan_plan;
 mod shortcut;
+mod shortlist;
 pub(crate) mod snapshot;
 mod walk;

@@ -90,10 +90,15 @@ impl<O: Object> RangeScan<O> {
                 .filter(|key| self.range.contains(key.as_slice()));
         };
         let mut key = self.first_key(def, index, object).0?;
-        if !def.indexes()[index].unique {
-            object.key().encode(&mut key);
-        }
+        self.end_entry_key(def, object, &mut key);
         Some(key)
+    }
+
+    /// Turns a key of an object into the key of its entry. In a non-unique index, that ends with the primary key.
+    pub(super) fn end_entry_key(&self, def: &TableDef<O>, object: &O, key: &mut KeyBuf) {
+        if self.index.is_some_and(|index| !def.indexes()[index].unique) {
+            object.key().encode(key);
+        }
     }
 
     /// Whether the scan returns an object.

@@ -12,6 +12,7 @@ use crate::object::Object;
 use crate::object::query::{Plan, Query};
 use crate::view::disjoint::ScansByKey;
 use crate::view::scan_plan::{ScanPlan, plan_scans};
+use crate::view::shortcut::SharedSort;
 use crate::view::walk::{Piece, Walk};
 
 impl<O: Object> Table<O> {
@@ -70,6 +71,7 @@ struct Reader<'a, O: Object> {
     plan: ScanPlan<O>,
     /// The current range scan.
     walk: Walk<'a>,
+    shared: SharedSort,
     /// The slots returned so far. Used only with several scans, which may find the same object.
     seen: HashSet<u32>,
     /// Used only with several scans in reverse order.
@@ -98,6 +100,7 @@ impl<'a, O: Object> Rows<'a, O> {
             reader: Reader {
                 table,
                 walk: Walk::new(&plan, 0, None, query.reverse),
+                shared: SharedSort::new(),
                 plan,
                 seen: HashSet::new(),
                 by_key,
@@ -141,7 +144,10 @@ impl<'a, O: Object> Reader<'a, O> {
         let want = self.batch_size.min(self.remaining);
         self.batch_size = BATCH;
         while want > 0 && self.walk.scan() < self.plan.as_slice().len() {
-            let fetched = match self.walk.next(self.table, &self.plan, want) {
+            let fetched = match self
+                .walk
+                .next(self.table, &self.plan, &mut self.shared, want)
+            {
                 Some(Piece::Run(run)) => self.fetch_from(run, batch),
                 Some(Piece::Slot(slot)) => {
                     batch[0] = Some(self.table.row(slot));

@@ -2,18 +2,22 @@
 //!
 //! A shortcut only leaves out entries whose objects that operand would reject. So the order and the places of a scan stay the same.
 
-use crate::engine::{BATCH, Intersection, Operand, Table};
+use std::mem;
+
+use crate::engine::{Intersection, Operand, Table};
 use crate::object::Object;
 use crate::object::query::{KeyRange, Plan};
+use crate::view::disjoint::ScansByKey;
 use crate::view::range_scan::RangeScan;
-use crate::view::scan_plan::has_ranges;
+use crate::view::scan_plan::{ScanPlan, has_ranges};
+use crate::view::shortlist::Shortlist;
 
 /// A scan rejects this many objects before it looks for a shortcut, and takes none for this many entries.
 pub(super) const PATIENCE: usize = 16;
 /// Counting the entries of a range takes as long as rejecting this many objects.
 const REJECTIONS_PER_COUNT: usize = 4;
 /// An intersection passes this many entries of the other range in the time in which a scan rejects one object.
-const ENTRIES_PER_REJECTION: usize = 8;
+pub(super) const ENTRIES_PER_REJECTION: usize = 8;
 
 /// What a scan should do next.
 pub(super) enum Advice<'p> {
@@ -34,7 +38,68 @@ pub(super) struct Smallest<'p> {
 #[derive(Default)]
 pub(super) struct Cover<'p> {
     pub(super) entries: usize,
-    ranges: Vec<(Option<usize>, &'p KeyRange)>,
+    pub(super) ranges: Vec<(Option<usize>, &'p KeyRange)>,
+}
+
+/// Lets the ranges of an *or* count their rejections together, and share one sort. Otherwise each of many short ranges would be read whole.
+///
+/// It serves the scans that have no further operands of their own.
+pub(super) struct SharedSort {
+    /// What those scans have spent on objects that do not match, in entries of an intersection.
+    pub(super) wasted: usize,
+    /// The number of rejections at which to count the entries of the further operands.
+    patience: usize,
+    is_announced: bool,
+    /// With the operand that all its objects match.
+    pub(super) sorted: Option<Box<(Shortlist, Option<usize>)>>,
+}
+
+impl SharedSort {
+    pub(super) const fn new() -> Self {
+        Self {
+            wasted: 0,
+            patience: PATIENCE,
+            is_announced: false,
+            sorted: None,
+        }
+    }
+
+    /// Sorts once that is due. The call before only announces the sort, and returns its number of entries.
+    pub(super) fn advance<O: Object>(
+        &mut self,
+        table: &Table<O>,
+        plan: &ScanPlan<O>,
+    ) -> Option<usize> {
+        let rejected = self.wasted / ENTRIES_PER_REJECTION;
+        let ScanPlan::Many { scans, residual } = plan else {
+            return None;
+        };
+        if rejected < self.patience {
+            return None;
+        }
+        if !are_affordable([residual, &[]], rejected) {
+            self.patience = 2 * rejected;
+            return None;
+        }
+        let Some(Smallest { cover, proven }) = table.smallest([residual, &[]]) else {
+            self.patience = usize::MAX;
+            return None;
+        };
+        // Finding the scans of an object takes longer than finding its place in one.
+        self.patience = 2 * cover.entries;
+        if rejected < self.patience {
+            return None;
+        }
+        if !mem::replace(&mut self.is_announced, true) {
+            return Some(cover.entries);
+        }
+        let by_key = ScansByKey::new(scans);
+        let list = table.shortlist(&cover.ranges, &|object, found| {
+            by_key.locate(scans, table.def(), object, found);
+        });
+        (self.sorted, self.patience) = (Some(Box::new((list, proven))), usize::MAX);
+        None
+    }
 }
 
 impl<O: Object> Table<O> {
@@ -47,27 +112,12 @@ impl<O: Object> Table<O> {
         rejected: usize,
         left: &dyn Fn() -> usize,
     ) -> Advice<'p> {
-        let (operands, mut budget) = (
-            operands.into_iter().flatten(),
-            rejected / REJECTIONS_PER_COUNT,
-        );
-        if !operands.clone().all(|operand| fits(operand, &mut budget)) {
+        if !are_affordable(operands, rejected) {
             return Advice::Scan(2 * rejected);
         }
-        let left = if operands.clone().any(has_ranges) {
-            left()
-        } else {
-            0
-        };
-        let covers = operands.enumerate().filter_map(|(at, operand)| {
-            let proven = matches!(operand, Plan::Primary(_) | Plan::Range { .. }).then_some(at);
-            let cover = self.cover(operand)?;
-            Some(Smallest { cover, proven })
-        });
-        let Some(smallest) = (left > PATIENCE)
-            .then(|| covers.min_by_key(|it| it.cover.entries))
-            .flatten()
-        else {
+        let has_ranges = operands.into_iter().flatten().any(has_ranges);
+        let left = if has_ranges { left() } else { 0 };
+        let Some(smallest) = (left > PATIENCE).then(|| self.smallest(operands)).flatten() else {
             return Advice::Scan(usize::MAX);
         };
         let entries = smallest.cover.entries;
@@ -84,6 +134,16 @@ impl<O: Object> Table<O> {
         } else {
             Advice::Sort(smallest)
         }
+    }
+
+    fn smallest<'p>(&self, operands: [&'p [Plan<O>]; 2]) -> Option<Smallest<'p>> {
+        let operands = operands.into_iter().flatten().enumerate();
+        let covers = operands.filter_map(|(at, operand)| {
+            let proven = matches!(operand, Plan::Primary(_) | Plan::Range { .. }).then_some(at);
+            let cover = self.cover(operand)?;
+            Some(Smallest { cover, proven })
+        });
+        covers.min_by_key(|it| it.cover.entries)
     }
 
     /// Returns `None` if no ranges have all objects of the operand.
@@ -134,35 +194,15 @@ impl<O: Object> Table<O> {
         ];
         self.intersection(operands, reverse)
     }
+}
 
-    /// Returns the slots of those objects of a cover that a scan has in the `rest` of its range, in the order of the scan.
-    #[inline(never)]
-    pub(super) fn sorted(
-        &self,
-        scan: &RangeScan<O>,
-        rest: &KeyRange,
-        cover: &Cover<'_>,
-    ) -> Vec<u32> {
-        let mut slots = Vec::with_capacity(cover.entries);
-        for (index, range) in &cover.ranges {
-            let mut scan = self.scan(*index, false);
-            while let Some(run) = self.next_run(*index, &mut scan, range.bounds()) {
-                slots.extend_from_slice(&run.slots()[run.from..run.to]);
-            }
-        }
-        let (mut keys, mut batch) = (Keys::default(), [None; BATCH]);
-        for slots in distinct(slots).chunks(BATCH) {
-            self.rows(slots, &mut batch);
-            for slot in slots {
-                if let Some(key) = scan.entry_key(self.def(), self.row(*slot))
-                    && rest.contains(key.as_slice())
-                {
-                    keys.push(key.as_slice(), *slot);
-                }
-            }
-        }
-        keys.into_sorted_slots()
-    }
+/// Whether so many rejections pay for counting the entries of all operands.
+fn are_affordable<O>(operands: [&[Plan<O>]; 2], rejected: usize) -> bool {
+    let mut budget = rejected / REJECTIONS_PER_COUNT;
+    operands
+        .into_iter()
+        .flatten()
+        .all(|operand| fits(operand, &mut budget))
 }
 
 /// Whether a plan consists of at most `budget` others. Subtracts them.
@@ -184,32 +224,5 @@ fn operand<'k>(index: Option<usize>, whole: &'k KeyRange, range: &'k KeyRange) -
         index,
         value,
         range,
-    }
-}
-
-fn distinct(mut slots: Vec<u32>) -> Vec<u32> {
-    slots.sort_unstable();
-    slots.dedup();
-    slots
-}
-
-/// Keys with their slots.
-#[derive(Default)]
-struct Keys {
-    bytes: Vec<u8>,
-    entries: Vec<(std::ops::Range<usize>, u32)>,
-}
-
-impl Keys {
-    fn push(&mut self, key: &[u8], slot: u32) {
-        let start = self.bytes.len();
-        self.bytes.extend_from_slice(key);
-        self.entries.push((start..self.bytes.len(), slot));
-    }
-
-    fn into_sorted_slots(self) -> Vec<u32> {
-        let Self { bytes, mut entries } = self;
-        entries.sort_unstable_by_key(|(key, _)| &bytes[key.clone()]);
-        entries.iter().map(|(_, slot)| *slot).collect()
     }
 }

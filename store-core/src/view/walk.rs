@@ -9,11 +9,12 @@ use std::vec;
 use crate::engine::{Intersection, Meeting, Run, Scan, Table};
 use crate::object::Object;
 use crate::object::query::KeyRange;
-use crate::view::range_scan::{FirstKeys, matches};
+use crate::view::range_scan::{FirstKeys, RangeScan, matches};
 use crate::view::scan_plan::ScanPlan;
-use crate::view::shortcut::{Advice, PATIENCE};
+use crate::view::shortcut::{Advice, ENTRIES_PER_REJECTION, PATIENCE, SharedSort, Smallest};
+use crate::view::shortlist::Shortlist;
 
-/// A scan in progress, in one version of a table. Each call must pass the same table and plan.
+/// A scan in progress, in one version of a table. Each call must pass the same table, plan and [`SharedSort`].
 pub(crate) struct Walk<'a> {
     /// The position of the scan in the plan.
     scan: usize,
@@ -24,7 +25,11 @@ pub(crate) struct Walk<'a> {
     first_keys: FirstKeys,
     /// The number of entries that the plain scan has returned.
     read: usize,
+    /// The last entries that the walk has returned.
+    last: Option<Run<'a>>,
     rejected: usize,
+    /// The rejections that the [`SharedSort`] knows.
+    reported: usize,
     /// The number of rejections at which to look for a shortcut.
     patience: usize,
     /// The further operand that all objects of the shortcut match.
@@ -36,8 +41,8 @@ enum State<'a> {
     NotStarted,
     /// With what is left of the current leaf.
     Scan(Scan<'a>, Option<Run<'a>>),
-    /// The sort has been announced. The scan has ended with this entry.
-    Sorting(Run<'a>),
+    /// The sort has been announced.
+    Sorting,
     Sorted(vec::IntoIter<u32>),
     Intersection(Box<Intersection<'a>>),
     Done,
@@ -72,7 +77,9 @@ impl<'a> Walk<'a> {
             state: State::NotStarted,
             first_keys: FirstKeys::default(),
             read: 0,
+            last: None,
             rejected: 0,
+            reported: 0,
             patience: PATIENCE,
             proven: None,
         }
@@ -84,12 +91,17 @@ impl<'a> Walk<'a> {
 
     /// Returns the next piece, with at most `want` entries.
     #[inline]
-    pub(crate) fn next<O: Object>(
+    pub(super) fn next<O: Object>(
         &mut self,
         table: &'a Table<O>,
         plan: &ScanPlan<O>,
+        shared: &mut SharedSort,
         want: usize,
     ) -> Option<Piece<'a>> {
+        let is_shared = matches!(plan.operands(self.scan), [[], [_, ..]]);
+        if is_shared && let Some(entries) = self.share(table, plan, shared) {
+            return Some(Piece::Detour(entries));
+        }
         if self.rejected >= self.patience
             && let Some(entries) = self.take_shortcut(table, plan)
         {
@@ -120,19 +132,68 @@ impl<'a> Walk<'a> {
                 }
                 let piece = run.as_mut()?.take(want, self.reverse);
                 self.read += piece.to - piece.from;
+                self.last = Some(piece);
                 Some(Piece::Run(piece))
             }
             State::Sorted(slots) if self.reverse => slots.next_back().map(Piece::Slot),
             State::Sorted(slots) => slots.next().map(Piece::Slot),
             State::Intersection(intersection) => {
-                Some(match table.intersect(intersection, want)? {
+                let piece = match table.intersect(intersection, want)? {
                     Meeting::Both(run) => Piece::Run(run),
                     Meeting::OnlyFirst(entry) => Piece::Miss(entry),
                     Meeting::OnlyOther => Piece::Detour(1),
-                })
+                };
+                if let Piece::Run(run) | Piece::Miss(run) = piece {
+                    self.last = Some(run);
+                }
+                shared.wasted += usize::from(is_shared && !matches!(piece, Piece::Run(_)));
+                Some(piece)
             }
-            State::NotStarted | State::Sorting(_) | State::Done => None,
+            State::NotStarted | State::Sorting | State::Done => None,
         }
+    }
+
+    /// Returns the part of the scan's range that the walk has not passed yet.
+    fn rest<O: Object>(&self, table: &Table<O>, scan: &RangeScan<O>) -> KeyRange {
+        let range = self.part.as_deref().unwrap_or(&scan.range);
+        let Some(mut run) = self.last else {
+            return range.clone();
+        };
+        let last = run.take(1, !self.reverse);
+        range.after(&table.entry_key(scan.index, &last, last.from), self.reverse)
+    }
+
+    /// Continues with the sorted objects that the walk has not passed yet.
+    fn follow<O: Object>(
+        &mut self,
+        table: &Table<O>,
+        scan: &RangeScan<O>,
+        list: &Shortlist,
+        proven: Option<usize>,
+    ) {
+        let slots = list.slots(self.scan, &self.rest(table, scan));
+        (self.state, self.proven, self.patience) =
+            (State::Sorted(slots.into_iter()), proven, usize::MAX);
+    }
+
+    /// Reports the rejections to the sort of all scans, and follows that once it is done. Returns what [`SharedSort::advance`] does.
+    #[inline(never)]
+    fn share<O: Object>(
+        &mut self,
+        table: &Table<O>,
+        plan: &ScanPlan<O>,
+        shared: &mut SharedSort,
+    ) -> Option<usize> {
+        shared.wasted += ENTRIES_PER_REJECTION * (self.rejected - self.reported);
+        self.reported = self.rejected;
+        if matches!(self.state, State::Sorted(_) | State::Done) {
+            return None;
+        }
+        let announced = shared.advance(table, plan);
+        if let Some((list, proven)) = shared.sorted.as_deref() {
+            self.follow(table, &plan.as_slice()[self.scan], list, *proven);
+        }
+        announced
     }
 
     /// Follows the advice for the scan. Returns the number of entries if it only announces a sort, so that a reader can stop before.
@@ -142,36 +203,30 @@ impl<'a> Walk<'a> {
         table: &'a Table<O>,
         plan: &ScanPlan<O>,
     ) -> Option<usize> {
-        let (last, is_announced) = match self.state {
-            State::Scan(_, Some(run)) => (run.previous(self.reverse), false),
-            State::Sorting(last) => (last, true),
-            _ => return None,
-        };
         let scan = &plan.as_slice()[self.scan];
         let range = self.part.as_deref().unwrap_or(&scan.range);
         let left = || table.count_range(scan.index, range.bounds()) - self.read;
-        let rest = || range.after(&table.entry_key(scan.index, &last, last.from), self.reverse);
-        let (state, proven) =
-            match table.advise(scan, plan.operands(self.scan), self.rejected, &left) {
-                Advice::Scan(patience) => {
-                    self.patience = patience;
-                    return None;
-                }
-                Advice::Sort(smallest) if !is_announced => {
-                    self.state = State::Sorting(last);
-                    return Some(smallest.cover.entries);
-                }
-                Advice::Sort(smallest) => {
-                    let slots = table.sorted(scan, &rest(), &smallest.cover);
-                    (State::Sorted(slots.into_iter()), smallest.proven)
-                }
-                Advice::Intersect(smallest) => {
-                    let intersection =
-                        table.begin_intersection(scan, &rest(), &smallest.cover, self.reverse);
-                    (State::Intersection(Box::new(intersection)), smallest.proven)
-                }
-            };
-        (self.state, self.proven, self.patience) = (state, proven, usize::MAX);
+        match table.advise(scan, plan.operands(self.scan), self.rejected, &left) {
+            Advice::Scan(patience) => self.patience = patience,
+            Advice::Sort(smallest) if !matches!(self.state, State::Sorting) => {
+                self.state = State::Sorting;
+                return Some(smallest.cover.entries);
+            }
+            Advice::Sort(Smallest { cover, proven }) => {
+                let list = table.shortlist(&cover.ranges, &|object, found| {
+                    if let Some(key) = scan.entry_key(table.def(), object) {
+                        found(self.scan, key.as_slice());
+                    }
+                });
+                self.follow(table, scan, &list, proven);
+            }
+            Advice::Intersect(Smallest { cover, proven }) => {
+                let intersection =
+                    table.begin_intersection(scan, &self.rest(table, scan), &cover, self.reverse);
+                self.state = State::Intersection(Box::new(intersection));
+                (self.proven, self.patience) = (proven, usize::MAX);
+            }
+        }
         None
     }
 

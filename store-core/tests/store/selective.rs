@@ -12,7 +12,7 @@ use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Key, KeyBuf, KeyPage, Meta, Object, PageError, Query, Read as _, Store, Table, schema,
+    Index, Key, KeyBuf, KeyPage, Meta, Object, PageError, Query, Read as _, Store, Table, schema,
 };
 
 thread_local! {
@@ -39,6 +39,7 @@ fn reads<T>(work: impl FnOnce() -> T) -> (T, usize) {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+#[object(index = BY_TAGS)]
 struct Item {
     #[key]
     id: Counted<String>,
@@ -49,9 +50,13 @@ struct Item {
     state: Counted<u32>,
     #[index]
     app: Counted<u32>,
-    #[index]
     tags: Vec<Counted<u32>>,
 }
+
+const BY_TAGS: Index<Item, Counted<u32>> = Index::non_unique("tags", |item, keys| {
+    READS.set(READS.get() + usize::from(item.tags.is_empty()));
+    keys.extend(&item.tags);
+});
 
 schema! { struct Tables { Item } }
 
@@ -131,7 +136,7 @@ impl Field {
             Self::Number => Item::BY_NUMBER,
             Self::State => Item::BY_STATE,
             Self::App => Item::BY_APP,
-            Self::Tags => Item::BY_TAGS,
+            Self::Tags => BY_TAGS,
         };
         if end == start + 1 {
             index.eq(&Counted(start))
@@ -459,6 +464,42 @@ fn the_work_of_an_and_depends_only_on_its_smallest_operand() {
                 .try_for_each(|item| tx.create(Item::clone(item)).map(drop))
         };
         store.update(restore).unwrap();
+    }
+}
+
+#[test]
+fn the_ranges_of_an_or_count_their_rejections_together() {
+    let table = Table::from_objects(skewed(8_000).map(Arc::new)).unwrap();
+    let apps = Query::any_of((0..200).map(|app| Field::App.query(app..app + 1)));
+    for other in [
+        Field::Number.query(7_000..7_100),
+        Field::Id.query(7_000..7_100),
+    ] {
+        let query = apps.clone().and(other);
+        for query in [query.clone(), query.rev()] {
+            let work = [
+                reads(|| table.count(query.clone())),
+                reads(|| {
+                    table
+                        .page_by_index(query.clone(), 200, None)
+                        .unwrap()
+                        .objects
+                        .len()
+                }),
+                reads(|| {
+                    table
+                        .page_after(query.clone(), 200, None)
+                        .unwrap()
+                        .objects
+                        .len()
+                }),
+            ];
+            assert!(
+                work.iter()
+                    .all(|(found, work)| *found == 100 && *work < 2_000),
+                "{work:?}"
+            );
+        }
     }
 }
 

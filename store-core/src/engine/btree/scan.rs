@@ -65,16 +65,6 @@ impl<'a> Run<'a> {
         }
         taken
     }
-
-    /// Returns the last entry that was [taken](Run::take).
-    pub(crate) const fn previous(&self, reverse: bool) -> Self {
-        let from = if reverse { self.to } else { self.from - 1 };
-        Self {
-            from,
-            to: from + 1,
-            ..*self
-        }
-    }
 }
 
 impl<'a> Scan<'a> {

@@ -150,7 +150,7 @@ fn expires(name: &Ident, index: &Index<'_>) -> TokenStream {
                 Self::#constant.by_system_time(|object, keys| keys.extend(&__store::Expires::expires_at(object)));
 
             fn expires_at(&self) -> ::std::option::Option<::std::time::SystemTime> {
-                ::std::option::Option::Some(<#of as __store::PointInTime>::system_time(#time))
+                ::std::option::Option::Some(<#of as __store::PointInTime>::system_time_of(#time))
             }
         }
     }

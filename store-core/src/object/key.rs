@@ -232,7 +232,7 @@ impl std::fmt::Debug for KeyBuf {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a key",
     label = "this type cannot be a key",
-    note = "for a type of `chrono`, `time`, `jiff`, `ipnet` or `uuid`, enable the feature of that name in `statehouse` or `store-core`",
+    note = "for a point in time, a date, a network or an ID of `chrono`, `time`, `jiff`, `ipnet` or `uuid`, enable the feature of that name in `statehouse` or `store-core`",
     note = "for your own type, add `#[derive(Key)]`; for any other, write an `Index` that computes a key, or wrap it and implement `Key`, \
             as the guide \"Coming from SQL\" does for a float"
 )]

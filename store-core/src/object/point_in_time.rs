@@ -5,20 +5,21 @@ use std::time::SystemTime;
 use crate::object::key::{Key, KeyBuf};
 use crate::object::meta::{self, Seconds};
 
-/// A type that `#[expires]` accepts. Only the derive names this trait.
+/// A type that `#[expires]` accepts. Only the derive names this trait. It has no methods, which could collide with those of a program.
 #[doc(hidden)]
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a time of expiry",
     label = "this type is no point in time",
-    note = "use a `SystemTime`, or a time with a zone of `chrono`, `time` or `jiff` with the feature of that name; or an `Option` of these"
+    note = "use a `SystemTime`, or a time with a zone of `chrono`, `time` or `jiff` with the feature of that name",
+    note = "an `Option` of these works too, but not through an alias"
 )]
 pub trait PointInTime: Key {
     /// Returns the seconds since 1970, rounded down, and the nanoseconds after them. A leap second has a billion or more of those.
-    fn seconds(&self) -> Seconds;
+    fn seconds_of(time: &Self) -> Seconds;
 
     /// Returns the earliest `SystemTime` whose key is not smaller than this one.
-    fn system_time(&self) -> SystemTime {
-        let (seconds, nanos) = self.seconds();
+    fn system_time_of(time: &Self) -> SystemTime {
+        let (seconds, nanos) = Self::seconds_of(time);
         meta::time((seconds, nanos.min(meta::SECOND)))
             .expect("a time because no calendar reaches beyond `SystemTime`")
     }
@@ -29,8 +30,7 @@ macro_rules! points_in_time {
         $(#[$feature])*
         impl$(<$($generics)+>)? PointInTime for $type {
             #[inline]
-            fn seconds(&self) -> Seconds {
-                let $time = self;
+            fn seconds_of($time: &Self) -> Seconds {
                 $seconds
             }
         }
@@ -38,7 +38,7 @@ macro_rules! points_in_time {
         $(#[$feature])*
         impl$(<$($generics)+>)? Key for $type {
             fn encode(&self, out: &mut KeyBuf) {
-                self.seconds().encode(out);
+                Self::seconds_of(self).encode(out);
             }
         }
     )+};
@@ -59,5 +59,5 @@ points_in_time! {
         nanos => (time.as_second(), nanos.unsigned_abs()),
     };
     #[cfg(feature = "jiff")]
-    for jiff::ZonedDateTime: |time| time.timestamp().seconds();
+    for jiff::ZonedDateTime: |time| PointInTime::seconds_of(&time.timestamp());
 }

@@ -114,8 +114,8 @@ impl<O: Object> Table<O> {
                 .index
                 .is_some_and(|index| self.def().indexes()[index].unique)
         };
-        // Returns the next entry of a walk, by primary key and scan.
         let mut shared = SharedSort::new();
+        // Returns the next entry of a walk, by primary key and scan.
         let mut head = move |walk: &mut Walk<'a>| loop {
             let piece = walk.next(self, plan, &mut shared, 1)?;
             let slot = match piece {

@@ -66,7 +66,8 @@ impl World {
 
     /// Loses all members but one, and forces that one. Returns the machines of the others.
     async fn force(&mut self) -> Vec<Node> {
-        let ended = cluster_of(&self.leader().await).unwrap();
+        // A member may apply a write that only the others have flushed, and a force would lose that one.
+        let ended = cluster_of(&self.settle().await).unwrap();
         let mut lost = std::mem::take(&mut self.nodes);
         let survivor = lost[self.random.below(3)].id;
         for node in &mut lost {

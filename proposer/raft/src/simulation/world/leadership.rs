@@ -506,7 +506,7 @@ impl World {
     }
 
     /// Ends all faults, and returns the leader once all members follow it and their disks are idle.
-    async fn settle(&mut self) -> Process {
+    pub(super) async fn settle(&mut self) -> Process {
         self.repair().await;
         let settled = async {
             loop {

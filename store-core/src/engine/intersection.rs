@@ -45,7 +45,7 @@ struct Side<'a> {
     scan: Scan<'a>,
     /// What is left of the current leaf.
     run: Option<Run<'a>>,
-    /// The slot of the next entry, and its key or the first bytes of that.
+    /// The slot of the next entry, and its key or a prefix of that key.
     slot: u32,
     key: Vec<u8>,
 }

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use crate::object::key::{Key, KeyBuf};
 use crate::object::meta::{self, Seconds};
 
-/// A type that `#[expires]` accepts. Only the derive names this trait. It has no methods, which could collide with those of a program.
+/// A type that `#[expires]` accepts. Only the derive names this trait. It has no methods, because they could collide with a program's own.
 #[doc(hidden)]
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a time of expiry",

@@ -45,12 +45,12 @@ pub(super) struct Cover<'p> {
 ///
 /// It serves the scans that have no further operands of their own.
 pub(super) struct SharedSort {
-    /// What those scans have spent on objects that do not match, in entries of an intersection.
+    /// The work that these scans have spent on objects that do not match. The unit is one entry of an intersection.
     pub(super) wasted: usize,
     /// The number of rejections at which to count the entries of the further operands.
     patience: usize,
     is_announced: bool,
-    /// With the operand that all its objects match.
+    /// The sorted objects, and the position of the operand that they all match.
     pub(super) sorted: Option<Box<(Shortlist, Option<usize>)>>,
 }
 
@@ -196,7 +196,7 @@ impl<O: Object> Table<O> {
     }
 }
 
-/// Whether so many rejections pay for counting the entries of all operands.
+/// Whether the scan has rejected enough objects to make up for the time that counting the entries of all operands takes.
 fn are_affordable<O>(operands: [&[Plan<O>]; 2], rejected: usize) -> bool {
     let mut budget = rejected / REJECTIONS_PER_COUNT;
     operands

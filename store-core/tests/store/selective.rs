@@ -531,7 +531,7 @@ fn a_shortcut_does_not_make_a_transaction_read_more_entries() {
 #[test]
 fn single_keys_are_intersected_and_ranges_counted_without_reading_objects() {
     let mut table = Table::from_objects(skewed(8_000).map(Arc::new)).unwrap();
-    // The IDs of this table are told apart by their first bytes.
+    // These IDs are so short that the leaves store them whole.
     let short = |mut item: Item| {
         item.id.0 = format!("{:04}", item.number.0);
         Arc::new(item)

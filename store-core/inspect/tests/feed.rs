@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
@@ -148,6 +149,21 @@ async fn only_an_id_of_the_declared_revision_resumes() {
         client.connect(&feed, shown());
         assert_eq!(client.read().await, expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_result_of_an_and_costs_what_its_smallest_operand_costs() {
+    static READ: AtomicUsize = AtomicUsize::new(0);
+    let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+    (0..10).for_each(|part| put(&store, 200 * part..200 * (part + 1), ""));
+    let counted = shown().filter(|_| {
+        READ.fetch_add(1, Ordering::Relaxed);
+        true
+    });
+    client.connect(&Feed::new(&store), counted.and(Query::key_range(&1_990..)));
+    client.read().await;
+    assert_eq!(client.objects.len(), 10);
+    assert!(READ.load(Ordering::Relaxed) < 100, "{READ:?} objects");
 }
 
 #[tokio::test(start_paused = true)]

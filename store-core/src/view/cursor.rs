@@ -111,7 +111,7 @@ impl<O: Object> Cursor<O> {
         let key = step.piece.map(|piece| match piece {
             Piece::Run(run) | Piece::Miss(run) => table.entry_key(scan.index, &run, run.from),
             Piece::Slot(slot) => {
-                let key = scan.entry_key(table.def(), table.row(slot));
+                let (key, _) = scan.entry_key(table.def(), table.row(slot));
                 key.expect("a key because the scan has found the object")
                     .as_slice()
                     .to_vec()

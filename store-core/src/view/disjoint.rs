@@ -159,16 +159,17 @@ impl ScansByKey {
         found || others.any(|at| scans[*at].finds(def, object))
     }
 
-    /// Passes each scan without further conditions that returns the object, with the key of the entry at which it does.
+    /// Passes each scan without further conditions that returns the object, with the key of the entry at which it does. Returns the number
+    /// of keys that it has computed.
     pub(super) fn locate<O: Object>(
         &self,
         scans: &[RangeScan<O>],
         def: &TableDef<O>,
         object: &O,
         found: &mut Found<'_>,
-    ) {
+    ) -> usize {
         let mut firsts = BTreeMap::<usize, Vec<u8>>::new();
-        self.for_each_entry(scans, def, object, &mut |at, key| {
+        let computed = self.for_each_entry(scans, def, object, &mut |at, key| {
             if firsts.get(&at).is_none_or(|first| key < first.as_slice()) {
                 firsts.insert(at, key.to_vec());
             }
@@ -178,18 +179,22 @@ impl ScansByKey {
             scans[at].end_entry_key(def, object, &mut key);
             found(at, key.as_slice());
         }
+        computed
     }
 
-    /// Passes each key of an object that a scan without further conditions has in its range, with the position of that scan.
+    /// Passes each key of an object that a scan without further conditions has in its range, with the position of that scan. Returns the
+    /// number of keys that it has computed.
     fn for_each_entry<O: Object>(
         &self,
         scans: &[RangeScan<O>],
         def: &TableDef<O>,
         object: &O,
         visit: &mut dyn FnMut(usize, &[u8]),
-    ) {
+    ) -> usize {
+        let mut computed = 0;
         for (index, positions) in &self.by_index {
             let mut look_up = |key: &[u8]| {
+                computed += 1;
                 let next = positions.partition_point(|at| scans[*at].range.bounds().0 <= key);
                 if let Some(at) = next.checked_sub(1).map(|at| positions[at])
                     && scans[at].range.contains(key)
@@ -202,6 +207,7 @@ impl ScansByKey {
                 Some(index) => def.indexes()[*index].keys(object, &mut look_up),
             }
         }
+        computed
     }
 }
 

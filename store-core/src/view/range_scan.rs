@@ -19,6 +19,13 @@ pub(crate) struct RangeScan<O> {
 #[derive(Default)]
 pub(crate) struct FirstKeys(BTreeMap<u32, Vec<u8>>);
 
+/// The number of an object's keys in an index.
+#[derive(Default)]
+struct KeyCount {
+    all: usize,
+    in_range: usize,
+}
+
 impl<O> RangeScan<O> {
     pub(crate) const fn new(index: Option<usize>, range: KeyRange) -> Self {
         Self {
@@ -59,39 +66,44 @@ impl<O: Object> RangeScan<O> {
         if let Some(first) = known.get(&slot) {
             return table.entry_starts_with(index, run, at, first);
         }
-        let (first, keys) = self.first_key(table.def(), index, table.row(slot));
-        let Some(first) = first.filter(|_| keys > 1) else {
+        let (first, KeyCount { in_range, .. }) =
+            self.first_key(table.def(), index, table.row(slot));
+        let Some(first) = first.filter(|_| in_range > 1) else {
             return true;
         };
-        if keys > FEW_KEYS_MAX {
+        if in_range > FEW_KEYS_MAX {
             known.insert(slot, first.as_slice().to_vec());
         }
         table.entry_starts_with(index, run, at, first.as_slice())
     }
 
-    /// Returns the smallest of an object's keys in the range, and their number.
-    fn first_key(&self, def: &TableDef<O>, index: usize, object: &O) -> (Option<KeyBuf>, usize) {
-        let (mut first, mut keys) = (None::<KeyBuf>, 0);
+    /// Returns the smallest of an object's keys in the range.
+    fn first_key(&self, def: &TableDef<O>, index: usize, object: &O) -> (Option<KeyBuf>, KeyCount) {
+        let (mut first, mut count) = (None::<KeyBuf>, KeyCount::default());
         def.indexes()[index].keys(object, &mut |key| {
+            count.all += 1;
             if self.range.contains(key) {
-                keys += 1;
+                count.in_range += 1;
                 if first.as_ref().is_none_or(|first| key < first.as_slice()) {
                     first = Some(KeyBuf::from(key));
                 }
             }
         });
-        (first, keys)
+        (first, count)
     }
 
-    /// Returns the key of the entry at which the scan returns an object; `None` if the object has none in the range.
-    pub(crate) fn entry_key(&self, def: &TableDef<O>, object: &O) -> Option<KeyBuf> {
+    /// Returns the key of the entry at which the scan returns an object, unless it has none in the range. Also returns the number of the
+    /// object's keys in the index.
+    pub(crate) fn entry_key(&self, def: &TableDef<O>, object: &O) -> (Option<KeyBuf>, usize) {
         let Some(index) = self.index else {
-            return Some(KeyBuf::of(object.key()))
-                .filter(|key| self.range.contains(key.as_slice()));
+            let key = KeyBuf::of(object.key());
+            return (self.range.contains(key.as_slice()).then_some(key), 1);
         };
-        let mut key = self.first_key(def, index, object).0?;
-        self.end_entry_key(def, object, &mut key);
-        Some(key)
+        let (mut key, count) = self.first_key(def, index, object);
+        if let Some(key) = &mut key {
+            self.end_entry_key(def, object, key);
+        }
+        (key, count.all)
     }
 
     /// Turns a key of an object into the key of its entry. In a non-unique index, that ends with the primary key.

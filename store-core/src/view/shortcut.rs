@@ -2,15 +2,13 @@
 //!
 //! A shortcut only leaves out entries whose objects that operand would reject. So the order and the places of a scan stay the same.
 
-use std::mem;
-
 use crate::engine::{Intersection, Operand, Table};
 use crate::object::Object;
 use crate::object::query::{KeyRange, Plan};
 use crate::view::disjoint::ScansByKey;
 use crate::view::range_scan::RangeScan;
 use crate::view::scan_plan::{ScanPlan, has_ranges};
-use crate::view::shortlist::Shortlist;
+use crate::view::shortlist::{Shortlist, Sort};
 
 /// A scan rejects this many objects before it looks for a shortcut, and takes none for this many entries.
 pub(super) const PATIENCE: usize = 16;
@@ -49,7 +47,8 @@ pub(super) struct SharedSort {
     pub(super) wasted: usize,
     /// The number of rejections at which to count the entries of the further operands.
     patience: usize,
-    is_announced: bool,
+    /// `None` until the sort has been announced.
+    sort: Option<Box<Sort>>,
     /// The sorted objects, and the position of the operand that they all match.
     pub(super) sorted: Option<Box<(Shortlist, Option<usize>)>>,
 }
@@ -59,7 +58,7 @@ impl SharedSort {
         Self {
             wasted: 0,
             patience: PATIENCE,
-            is_announced: false,
+            sort: None,
             sorted: None,
         }
     }
@@ -90,13 +89,15 @@ impl SharedSort {
         if rejected < self.patience {
             return None;
         }
-        if !mem::replace(&mut self.is_announced, true) {
+        let Some(sort) = &mut self.sort else {
+            self.sort = Some(Box::default());
             return Some(cover.entries);
-        }
+        };
         let by_key = ScansByKey::new(scans);
-        let list = table.shortlist(&cover.ranges, &|object, found| {
-            by_key.locate(scans, table.def(), object, found);
-        });
+        self.patience = 2 * rejected;
+        let list = sort.advance(table, &cover.ranges, rejected, &|object, found| {
+            by_key.locate(scans, table.def(), object, found)
+        })?;
         (self.sorted, self.patience) = (Some(Box::new((list, proven))), usize::MAX);
         None
     }

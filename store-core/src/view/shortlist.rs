@@ -1,5 +1,6 @@
 //! The objects of a small operand, sorted into the order of the scans that would find them.
 
+use std::mem;
 use std::ops::Range;
 
 use crate::engine::{BATCH, Table};
@@ -22,14 +23,55 @@ struct Entry {
 /// Takes a scan that finds an object, and the key of the entry at which it returns the object.
 pub(super) type Found<'f> = dyn FnMut(usize, &[u8]) + 'f;
 
-impl<O: Object> Table<O> {
-    /// Sorts the objects in some ranges. `locate` says where the scans return an object.
+/// Says where the scans return an object. Returns the number of the object's keys that it has computed for that.
+pub(super) type Locate<'l, O> = dyn Fn(&O, &mut Found<'_>) -> usize + 'l;
+
+/// A sort computes at most this many keys for each object that the scans have rejected.
+const KEYS_PER_REJECTION: usize = 2;
+
+/// A sort that is due. Finding the place of an object computes all its keys in the scanned index, so objects with many keys make it pause.
+#[derive(Default)]
+pub(super) struct Sort {
+    /// The objects in the ranges, once the sort has begun.
+    slots: Option<Vec<u32>>,
+    located: usize,
+    keys: usize,
+    list: Shortlist,
+}
+
+impl Sort {
+    /// Sorts the objects in some ranges, as far as the `rejected` objects pay for it. Returns the result once it is complete.
     #[inline(never)]
-    pub(super) fn shortlist(
-        &self,
+    pub(super) fn advance<O: Object>(
+        &mut self,
+        table: &Table<O>,
         ranges: &[(Option<usize>, &KeyRange)],
-        locate: &dyn Fn(&O, &mut Found<'_>),
-    ) -> Shortlist {
+        rejected: usize,
+        locate: &Locate<'_, O>,
+    ) -> Option<Shortlist> {
+        let slots = self.slots.get_or_insert_with(|| table.slots_in(ranges));
+        let mut batch = [None; BATCH];
+        for slots in slots[self.located..].chunks(BATCH) {
+            // This prefetches the objects.
+            table.rows(slots, &mut batch);
+            for slot in slots {
+                if self.keys > KEYS_PER_REJECTION * rejected {
+                    return None;
+                }
+                self.keys += locate(table.row(*slot), &mut |scan, key| {
+                    self.list.push(scan, key, *slot);
+                });
+                self.located += 1;
+            }
+        }
+        self.list.sort();
+        Some(mem::take(&mut self.list))
+    }
+}
+
+impl<O: Object> Table<O> {
+    /// Returns the slots of the objects in some ranges, each once.
+    fn slots_in(&self, ranges: &[(Option<usize>, &KeyRange)]) -> Vec<u32> {
         let mut slots = Vec::new();
         for (index, range) in ranges {
             let mut scan = self.scan(*index, false);
@@ -37,18 +79,7 @@ impl<O: Object> Table<O> {
                 slots.extend_from_slice(&run.slots()[run.from..run.to]);
             }
         }
-        let (mut list, mut batch) = (Shortlist::default(), [None; BATCH]);
-        for slots in distinct(slots).chunks(BATCH) {
-            // This prefetches the objects.
-            self.rows(slots, &mut batch);
-            for slot in slots {
-                locate(self.row(*slot), &mut |scan, key| {
-                    list.push(scan, key, *slot);
-                });
-            }
-        }
-        list.sort();
-        list
+        distinct(slots)
     }
 }
 

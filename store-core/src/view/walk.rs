@@ -12,7 +12,7 @@ use crate::object::query::KeyRange;
 use crate::view::range_scan::{FirstKeys, RangeScan, matches};
 use crate::view::scan_plan::ScanPlan;
 use crate::view::shortcut::{Advice, ENTRIES_PER_REJECTION, PATIENCE, SharedSort, Smallest};
-use crate::view::shortlist::Shortlist;
+use crate::view::shortlist::{Shortlist, Sort};
 
 /// A scan in progress, in one version of a table. Each call must pass the same table, plan and [`SharedSort`].
 pub(crate) struct Walk<'a> {
@@ -34,6 +34,8 @@ pub(crate) struct Walk<'a> {
     patience: usize,
     /// The further operand that all objects of the shortcut match.
     proven: Option<usize>,
+    /// `None` until a sort has been announced.
+    sort: Option<Box<Sort>>,
 }
 
 #[expect(clippy::large_enum_variant, reason = "most walks are plain scans")]
@@ -41,8 +43,6 @@ enum State<'a> {
     NotStarted,
     /// With what is left of the current leaf.
     Scan(Scan<'a>, Option<Run<'a>>),
-    /// The sort has been announced.
-    Sorting,
     Sorted(vec::IntoIter<u32>),
     Intersection(Box<Intersection<'a>>),
     Done,
@@ -82,6 +82,7 @@ impl<'a> Walk<'a> {
             reported: 0,
             patience: PATIENCE,
             proven: None,
+            sort: None,
         }
     }
 
@@ -149,7 +150,7 @@ impl<'a> Walk<'a> {
                 shared.wasted += usize::from(is_shared && !matches!(piece, Piece::Run(_)));
                 Some(piece)
             }
-            State::NotStarted | State::Sorting | State::Done => None,
+            State::NotStarted | State::Done => None,
         }
     }
 
@@ -208,16 +209,20 @@ impl<'a> Walk<'a> {
         let left = || table.count_range(scan.index, range.bounds()) - self.read;
         match table.advise(scan, plan.operands(self.scan), self.rejected, &left) {
             Advice::Scan(patience) => self.patience = patience,
-            Advice::Sort(smallest) if !matches!(self.state, State::Sorting) => {
-                self.state = State::Sorting;
-                return Some(smallest.cover.entries);
-            }
             Advice::Sort(Smallest { cover, proven }) => {
-                let list = table.shortlist(&cover.ranges, &|object, found| {
-                    if let Some(key) = scan.entry_key(table.def(), object) {
-                        found(self.scan, key.as_slice());
-                    }
-                });
+                let Some(sort) = &mut self.sort else {
+                    self.sort = Some(Box::default());
+                    return Some(cover.entries);
+                };
+                self.patience = 2 * self.rejected;
+                let list =
+                    sort.advance(table, &cover.ranges, self.rejected, &|object, found| {
+                        let (key, computed) = scan.entry_key(table.def(), object);
+                        if let Some(key) = key {
+                            found(self.scan, key.as_slice());
+                        }
+                        computed
+                    })?;
                 self.follow(table, scan, &list, proven);
             }
             Advice::Intersect(Smallest { cover, proven }) => {

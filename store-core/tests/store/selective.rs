@@ -217,6 +217,8 @@ impl Model {
 }
 
 const ITEMS: u32 = 1_200;
+/// The last objects of some tables have this many further tags. Finding the place of such an object in a scan computes them all.
+const MANY_TAGS: u32 = 40;
 
 struct Generator(Random);
 
@@ -237,9 +239,12 @@ impl Generator {
         } else {
             (ITEMS / (number + 1)).ilog2()
         };
-        let tags: Vec<_> = (0..self.below(tags_max + 1))
+        let mut tags: Vec<_> = (0..self.below(tags_max + 1))
             .map(|_| self.skewed())
             .collect();
+        if tags_max > 1 && number > ITEMS - ITEMS / 8 {
+            tags.extend(100..100 + MANY_TAGS);
+        }
         Arc::new(item(number, state, self.skewed(), &tags))
     }
 
@@ -273,7 +278,7 @@ impl Generator {
         ];
         let field = fields[self.0.below(fields.len())];
         let (start, len) = match field {
-            Field::Id | Field::Number => (self.below(ITEMS / 2), 1 << self.below(12)),
+            Field::Id | Field::Number => (self.below(ITEMS), 1 << self.below(12)),
             _ if self.0.one_in(3) => (self.skewed(), 2 + self.skewed()),
             _ => (self.skewed() + self.skewed(), 1),
         };
@@ -321,7 +326,7 @@ fn check<T: PartialEq + std::fmt::Debug>(
         (work, FILTERED.take())
     });
     assert!(
-        work <= 3 * plain + 20,
+        work <= 3 * plain + 20 + MANY_TAGS as usize,
         "{what} of {model:?}: {work} reads, but a plain scan takes {plain}"
     );
     assert!(
@@ -500,6 +505,32 @@ fn the_ranges_of_an_or_count_their_rejections_together() {
                 "{work:?}"
             );
         }
+    }
+}
+
+#[test]
+fn objects_with_many_keys_delay_a_sort_but_do_not_prevent_it() {
+    let many: Vec<_> = (0..100).map(|tag| 2 * tag).collect();
+    let tags = |number| if number < 40 { &many[..] } else { &many[..1] };
+    let items = (0..20_000).map(|number| Arc::new(item(number, 0, 0, tags(number))));
+    let table = Table::from_objects(items).unwrap();
+    let scans = [
+        Field::Tags.query(0..1),
+        Field::Tags.query(0..2),
+        Field::Tags.query(0..1).or(Field::App.query(1..2)),
+    ];
+    for scan in scans {
+        // The scan finds its first object after 200 rejections. By then, a sort is due, and it would compute 4 000 keys.
+        let soon = Field::Number
+            .query(0..40)
+            .or(Field::Number.query(19_799..19_800));
+        let first = scan.clone().and(soon).rev().limit(1);
+        let (found, work) = reads(|| numbers(table.find(first)));
+        assert!(found == [19_799] && work < 1_400, "{scan:?}: {work} reads");
+
+        let all = scan.clone().and(Field::Number.query(0..40)).rev();
+        let (found, work) = reads(|| table.count(all));
+        assert!(found == 40 && work < 16_000, "{scan:?}: {work} reads");
     }
 }
 

@@ -1,5 +1,6 @@
 //! When a reconciler runs what.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -54,6 +55,23 @@ where
 async fn slow(_: Item<Counter>) -> Result<Next, Failure> {
     sleep(SECOND).await;
     Ok(Next::Done)
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_result_of_an_and_costs_what_its_smallest_operand_costs() {
+    static READ: AtomicUsize = AtomicUsize::new(0);
+    let store = store();
+    let version = (0..1_000).map(|id| set(&store, id, 0)).max().unwrap();
+    let counted = Query::<Counter>::key_range(&0..).filter(|_| {
+        READ.fetch_add(1, Ordering::Relaxed);
+        true
+    });
+    let reconciler = Reconciler::new(&store, counted.and(Query::key_range(&990..)));
+    let status = reconciler.status();
+    tokio::spawn(reconciler.run(slow));
+    status.wait_for(version).await.unwrap();
+    assert_eq!(status.stats().runs, 10);
+    assert!(READ.load(Ordering::Relaxed) < 100, "{READ:?} objects");
 }
 
 #[tokio::test(start_paused = true)]

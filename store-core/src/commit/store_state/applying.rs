@@ -1,0 +1,119 @@
+//! Applies committed proposals: this replica's own by publishing their state, and all others by repeating their changes.
+
+use std::iter::Peekable;
+use std::ops::Add;
+use std::sync::Arc;
+
+use proposer::{Applied, Proposal};
+
+use super::StoreState;
+use crate::commit::applied_run::AppliedRun;
+use crate::commit::effects::AfterStep;
+use crate::commit::pipeline::Decision;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::view::snapshot::Root;
+use crate::wait::panics::catch;
+use crate::wait::sync::lock;
+
+/// Waiters are notified once per this many commits, because that is cheaper. A commit is a transaction, or a run of them. Committing
+/// 64 single transactions of this replica takes less time than the flush before.
+const NOTIFY_EVERY: usize = 64;
+
+/// Committed proposals, in order.
+pub(super) type Group<'a, S> = dyn Iterator<Item = Proposal<Changes<S>>> + 'a;
+
+impl<S: Schema> StoreState<S> {
+    /// Applies proposals until one is not accepted. Leaves the last notifications in `after`.
+    pub(super) fn apply_all<'a>(
+        &'a self,
+        group: &mut Group<'_, S>,
+        after: &mut AfterStep<'a, S>,
+    ) -> Applied {
+        let mut group = group.fuse().peekable();
+        let (mut steps, mut joined) = (0, 0);
+        while let Some(id) = group.peek().map(|next| next.id) {
+            let decision = self.step(&lock(&self.committing), after, |pipeline, effects| {
+                pipeline.apply(id, joined, effects)
+            });
+            let applied = match decision {
+                Decision::Accepted => {
+                    joined = 0;
+                    group.next();
+                    Applied::Accepted
+                }
+                Decision::Joined => {
+                    joined += 1;
+                    group.next();
+                    continue;
+                }
+                Decision::ApplyTo(_) if joined > 0 => break,
+                Decision::Skipped => Applied::Skipped,
+                Decision::ApplyTo(base) => self.apply_run(base, &mut group, after),
+            };
+            // Wake watchers now. Otherwise, applying the next transaction could wait for a reader that has not been woken yet.
+            after.run_all_but_tickets();
+            if applied != Applied::Accepted {
+                return applied;
+            }
+            steps += 1;
+            if steps % NOTIFY_EVERY == 0 {
+                *after = self.after_step();
+            }
+        }
+        if joined > 0 {
+            return Applied::Diverged(
+                "the log has separated proposals that it had joined".to_owned(),
+            );
+        }
+        Applied::Accepted
+    }
+
+    /// Applies the next proposals of a group to one copy of the tables, and commits them.
+    fn apply_run<'a>(
+        &'a self,
+        base: Arc<Root<S>>,
+        group: &mut Peekable<impl Iterator<Item = Proposal<Changes<S>>>>,
+        after: &mut AfterStep<'a, S>,
+    ) -> Applied {
+        let recovering = self.is_recovering();
+        let mut run = AppliedRun::on(base);
+        while !run.is_full()
+            && let Some(next) = group.next_if(|next| run.is_continued_by(next))
+        {
+            if !next.payload.are_checked {
+                self.unchecked.arrive(next.id.version);
+            }
+            if let Err(what) = run.add(next, recovering) {
+                // The tables may hold a part of the refused proposal, so apply the earlier proposals again.
+                return match self.apply_all(&mut run.into_proposals(), after) {
+                    Applied::Accepted => Applied::Diverged(what),
+                    other => other,
+                };
+            }
+        }
+        let is_large = run.transactions.iter().any(|next| next.payload.are_large());
+        let serial = lock(&self.committing);
+        let growth = run
+            .transactions
+            .iter()
+            .filter_map(|next| self.size.measure(&next.payload))
+            .reduce(Add::add);
+        let outdated = self.step(&serial, after, |pipeline, effects| {
+            let outdated = pipeline.commit_run(run, effects);
+            self.size.count(growth.filter(|_| outdated.is_none()));
+            outdated
+        });
+        drop(serial);
+        if let Some(run) = outdated {
+            // An index was added or removed meanwhile.
+            return self.apply_all(&mut run.into_proposals(), after);
+        }
+        if is_large {
+            // Later transactions would free the replaced objects only a few at a time.
+            after.run_all_but_tickets();
+            catch(|| self.collect());
+        }
+        Applied::Accepted
+    }
+}

@@ -1,0 +1,158 @@
+//! Recovers a state: from a saved state, from a backup, or by replaying the log.
+
+use std::iter;
+use std::sync::Arc;
+
+use proposer::{Applied, FirstState, LogPosition, Proposal, Replica as _, RestoreError, Version};
+
+use super::StoreState;
+use crate::commit::encoded;
+use crate::saved;
+use crate::saved::loaded::Keep;
+use crate::saved::unchecked::Unchecked;
+use crate::schema::Schema;
+use crate::schema::codec::Record;
+use crate::schema::read_back::only_reorders;
+use crate::schema::tables::Tables;
+use crate::view::snapshot::{Root, Snapshot};
+use crate::wait::panics::catch;
+use crate::wait::sync::atomic::{AtomicBool, Ordering};
+use crate::wait::sync::lock;
+
+impl<S: Schema> StoreState<S> {
+    /// Whether the log delivers past states, which may violate a unique index that a later release has added. Such an index is then
+    /// *relaxed*: it accepts duplicates.
+    pub(super) fn is_recovering(&self) -> bool {
+        self.is_opening.load(Ordering::Relaxed) || self.is_catching_up.load(Ordering::Relaxed)
+    }
+
+    /// Records that the log has started.
+    pub(crate) fn end_opening(&self) -> Result<(), String> {
+        self.end_phase(&self.is_opening)
+    }
+
+    /// Ends a phase of the recovery, during which nothing is in flight. After the last one, a duplicate is an error.
+    pub(super) fn end_phase(&self, phase: &AtomicBool) -> Result<(), String> {
+        let mut after = self.after_step();
+        let serial = lock(&self.committing);
+        if !phase.swap(false, Ordering::Relaxed) || self.is_recovering() {
+            return Ok(());
+        }
+        let mut tables = self.committed.load_shared().tables.clone();
+        tables.enforce_unique()?;
+        // Even if no index has changed, so that a run that is under way begins again.
+        self.step(&serial, &mut after, |pipeline, effects| {
+            pipeline.alter_tables(tables, effects);
+        });
+        Ok(())
+    }
+
+    /// Does the work of [`Replica::replay`](proposer::Replica::replay).
+    pub(super) fn replay_encoded(&self, encoded: &[Proposal<&[u8]>]) -> usize {
+        let take_evicted = || {
+            self.pipeline()
+                .history
+                .evicted
+                .replace(Vec::new())
+                .unwrap_or_default()
+        };
+        encoded::decode::<S>(encoded, take_evicted, |decoded| {
+            let (mut decoded, mut prefetched) = (decoded.into_iter(), 0);
+            let mut group = iter::from_fn(|| {
+                if prefetched == 0 {
+                    prefetched = decoded.len().min(encoded::READ_AHEAD);
+                    let tables = &self.committed.load_shared().tables;
+                    encoded::read_ahead(tables, &decoded.as_slice()[..prefetched]);
+                }
+                prefetched = prefetched.checked_sub(1)?;
+                decoded.next()
+            });
+            self.apply_group(&mut group) == Applied::Accepted
+        });
+        let evicted = self.pipeline().history.evicted.take();
+        catch(|| drop(evicted));
+        let reached = self.committed_version();
+        encoded.partition_point(|proposal| proposal.id.version <= reached)
+    }
+
+    /// Does the work of [`Replica::restore`](proposer::Replica::restore). `inspect` gets each decoded object with its record.
+    pub(crate) fn restore_inspected(
+        &self,
+        from: &mut dyn std::io::Read,
+        inspect: &(dyn Fn(&S::Any, &Record<'_>) + Sync),
+    ) -> Result<LogPosition, RestoreError> {
+        let fill = if self.is_recovering() {
+            Tables::filled_despite_conflicts
+        } else {
+            Tables::filled
+        };
+        let before = self.committed.load_shared();
+        let has_objects = before.tables.objects() > 0;
+        let keep: Keep<'_, S> = &|object, record| {
+            if let Some(record) = record {
+                inspect(&object, record);
+            }
+            Ok(if has_objects {
+                before.tables.deduplicate(object)
+            } else {
+                object
+            })
+        };
+        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, keep, fill)?;
+        drop(before);
+        let mut after = self.after_step();
+        let serial = lock(&self.committing);
+        let committed = self.committed.load_shared();
+        for kind in S::kinds() {
+            (kind.adopt_indexes)(&mut tables, &committed.tables).map_err(RestoreError::Object)?;
+        }
+        // The recovery may have ended during the load.
+        if !self.is_recovering() {
+            tables.enforce_unique().map_err(RestoreError::Object)?;
+        }
+        let (saved, current) = (position.version, committed.position.version);
+        // A store that opens has no watchers. `end_opening` takes the lock before there can be any.
+        let is_unobserved = self.is_opening.load(Ordering::Relaxed) && self.size.bytes().is_none();
+        let difference = if is_unobserved && saved != current {
+            Vec::new()
+        } else {
+            committed.tables.difference_to(&tables)
+        };
+        if saved < current || (saved == current && !difference.iter().all(only_reorders)) {
+            return Err(RestoreError::Older {
+                saved,
+                committed: current,
+            });
+        }
+        self.unchecked.arrive(saved);
+        let growth = self.size.measure(&difference);
+        let root = Arc::new(Root { position, tables });
+        self.step(&serial, &mut after, |pipeline, effects| {
+            pipeline.restore(root, difference, effects);
+            self.size.count(growth);
+        });
+        Ok(position)
+    }
+
+    /// Does the work of [`Replica::read_backup`](proposer::Replica::read_backup).
+    pub(super) fn first_state(
+        &self,
+        from: &mut dyn std::io::Read,
+    ) -> Result<FirstState, RestoreError> {
+        let (origin, tables) =
+            saved::load::<S>(from, &mut |_| {}, &|it, _| Ok(it), Tables::filled)?;
+        let passed = self.options.passed_term(origin);
+        let passed = passed.ok_or_else(|| saved::too_large(origin.version))?;
+        let position = LogPosition {
+            // The position has no term yet, so the version carries it into a backup of this state.
+            version: Version::new(passed.get()),
+            epoch: self.options.epoch_after(origin.epoch),
+            ..LogPosition::default()
+        };
+        let state = Snapshot::new(Arc::new(Root { position, tables }));
+        let first = FirstState::new(origin, move |out| {
+            saved::save(&state, &Unchecked::default(), out, &mut |_| {}).map(drop)
+        });
+        Ok(first.after_term(passed))
+    }
+}

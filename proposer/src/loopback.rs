@@ -151,6 +151,10 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
         Ok(())
     }
 
+    fn encodes_payloads(&self) -> bool {
+        false
+    }
+
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
         let refused = |proposal, reason| Err(Rejected { proposal, reason });
         // Declared first, so that it is dropped last, after the locks are released.

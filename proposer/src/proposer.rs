@@ -70,6 +70,12 @@ pub trait Proposer<T>: Send + Sync + 'static {
         false
     }
 
+    /// For `Loopback`: whether the log encodes the payloads that it is given. A store then prepares their bytes.
+    #[doc(hidden)]
+    fn encodes_payloads(&self) -> bool {
+        true
+    }
+
     /// Returns the committed transactions with `after < version <= through`, in ascending order and without gaps.
     ///
     /// # Errors
@@ -184,6 +190,10 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
         (**self).joins_previous(id)
     }
 
+    fn encodes_payloads(&self) -> bool {
+        (**self).encodes_payloads()
+    }
+
     fn changes_between(
         &self,
         after: Version,
@@ -241,6 +251,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn joins_previous(&self, id: ProposalId) -> bool {
         self.0.joins_previous(id)
+    }
+
+    fn encodes_payloads(&self) -> bool {
+        self.0.encodes_payloads()
     }
 
     fn changes_between(

@@ -126,6 +126,13 @@ fn encoding(options: &Options) -> TokenStream {
             __store::messagepack::#module measure(self)
         }
 
+        fn encode_checked(
+            &self,
+            out: &mut ::std::vec::Vec<u8>
+        ) -> ::std::result::Result<__store::Measurement, __store::RuleError> {
+            __store::messagepack::#module encode_checked(self, out)
+        }
+
         #check_decoded
 
         fn encode(&self, out: &mut ::std::vec::Vec<u8>) {

@@ -38,8 +38,8 @@ pub struct StoreOptions {
     pub batch_bytes_max: usize,
     /// Maximum number of committed changes kept in memory for watches that resume. Default: [`StoreOptions::HISTORY_BY_STATE`].
     pub history_changes_max: usize,
-    /// Maximum size of these changes in the log, in bytes. The objects that they replaced are kept too, and take about as
-    /// much again. Default: 64 MiB.
+    /// Maximum size of these changes in the log, in bytes. The history keeps the objects that they replaced, which take
+    /// several times their encoded size in memory. Default: 64 MiB.
     pub history_bytes_max: usize,
     /// How often [`Store::update`](crate::Store::update) and [`Store::update_async`](crate::Store::update_async) run a
     /// closure whose transaction is aborted for reasons outside of it. Default: 8.

@@ -31,10 +31,11 @@ use crate::commit::options::StoreOptions;
 use crate::commit::quota::{Quota, Usage};
 use crate::commit::retired::{Backlog, Replaced, Retired, SmallList};
 use crate::commit::room::Room;
-use crate::commit::state_size::{Growth, StateSize};
+use crate::commit::state_size::StateSize;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
+use crate::schema::growth::Growth;
 use crate::schema::tables::Tables;
 use crate::view::snapshot::Root;
 use crate::wait::ticket::{Ticket, Verdict};
@@ -319,9 +320,9 @@ impl<S: Schema> Pipeline<S> {
         let proposal = Proposal {
             id,
             epoch: epoch.unwrap_or_else(|| self.epoch()),
-            payload: changes.clone(),
+            payload: changes,
         };
-        let position = LogPosition::of(&proposal);
+        let (position, changes) = (LogPosition::of(&proposal), proposal.payload.clone().bare());
         self.bytes += bytes;
         // Counting may have begun just now.
         let growth = growth.or_else(|| self.size.measure(&changes));
@@ -427,7 +428,7 @@ impl<S: Schema> Pipeline<S> {
         self.drop_in_flight(effects);
         self.history.fit(&run.tables);
         for Proposal { id, epoch, payload } in run.transactions {
-            let changes = payload.without_originals();
+            let changes = payload.bare();
             self.transactions += 1;
             effects
                 .news

@@ -2,8 +2,8 @@
 
 use proposer::AbortReason;
 
-use crate::commit::state_size::{Growth, growth};
 use crate::schema::event::Event;
+use crate::schema::growth::Growth;
 use crate::schema::{Schema, kind_of};
 
 #[derive(Clone, Copy)]
@@ -37,9 +37,14 @@ impl Usage {
         measured: Growth,
     ) -> Option<AbortReason> {
         let content = |object: &S::Any| {
-            (kind_of::<S>(object).without_meta)(object).unwrap_or_else(|| object.clone())
+            let content = (kind_of::<S>(object).without_meta)(object);
+            Growth::of::<S>(content.unwrap_or_else(|| object.clone())).in_quota
+        };
+        let grows = || {
+            let added: i64 = changes.iter().filter_map(Event::added).map(content).sum();
+            added > changes.iter().filter_map(Event::removed).map(content).sum()
         };
         let excess = self.excess(measured.in_quota.try_into().ok()?);
-        excess.filter(|_| !self.quota.is_soft && growth(changes, content).in_quota > 0)
+        excess.filter(|_| !self.quota.is_soft && grows())
     }
 }

@@ -2,7 +2,6 @@
 //!
 //! Counting begins when the log first asks or a quota is set, so other stores do not pay for it.
 
-use std::ops::{Add, Neg};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{iter, thread};
@@ -10,8 +9,10 @@ use std::{iter, thread};
 use proposer::ahead::Ahead;
 
 use crate::engine::Share;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
 use crate::schema::event::Event;
-use crate::schema::{Schema, kind_of};
+use crate::schema::growth::Growth;
 use crate::view::read::Read as _;
 use crate::view::snapshot::Snapshot;
 
@@ -27,14 +28,6 @@ pub(crate) struct StateSize(OnceLock<Totals>);
 struct Totals {
     all: AtomicU64,
     in_quota: AtomicU64,
-}
-
-/// A change of the size, in bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Growth {
-    all: i64,
-    /// The part of it that counts towards the quota.
-    pub(crate) in_quota: i64,
 }
 
 impl StateSize {
@@ -54,7 +47,7 @@ impl StateSize {
             let mut sum = Growth::default();
             for kind in S::kinds() {
                 (kind.scan)(committed.tables().0, share, &mut |object| {
-                    sum = sum + size::<S>(object);
+                    sum = sum + Growth::of::<S>(object);
                 });
             }
             sum
@@ -66,10 +59,17 @@ impl StateSize {
         });
     }
 
-    /// Returns by how much these events will grow the state, if counting has begun.
+    /// Returns by how much these changes will grow the state, if counting has begun. Updates must have their old objects.
     #[inline]
-    pub(crate) fn measure<S: Schema>(&self, events: &[Event<S>]) -> Option<Growth> {
-        self.0.get().map(|_| growth(events, S::Any::clone))
+    pub(crate) fn measure<S: Schema>(&self, changes: &Changes<S>) -> Option<Growth> {
+        let growth = |_| changes.added() - Growth::removed(changes);
+        self.0.get().map(growth)
+    }
+
+    /// Like [`measure`](Self::measure), for the difference between two states.
+    pub(crate) fn measure_difference<S: Schema>(&self, events: &[Event<S>]) -> Option<Growth> {
+        let growth = |_| Growth::added(events) - Growth::removed(events);
+        self.0.get().map(growth)
     }
 
     /// Counts what has led to a new committed state.
@@ -89,28 +89,6 @@ impl Totals {
     }
 }
 
-impl Add for Growth {
-    type Output = Self;
-
-    fn add(self, other: Self) -> Self {
-        Self {
-            all: self.all + other.all,
-            in_quota: self.in_quota + other.in_quota,
-        }
-    }
-}
-
-impl Neg for Growth {
-    type Output = Self;
-
-    fn neg(self) -> Self {
-        Self {
-            all: -self.all,
-            in_quota: -self.in_quota,
-        }
-    }
-}
-
 /// The code for threads is large, so this function has no type parameter.
 fn sum_of_shares(objects: u64, of_share: &(dyn Fn(Share) -> Growth + Sync)) -> Growth {
     if objects < THREADED_MIN {
@@ -119,33 +97,6 @@ fn sum_of_shares(objects: u64, of_share: &(dyn Fn(Share) -> Growth + Sync)) -> G
     let mut jobs = (0..SHARES).map(|number| move || of_share(Share { number, of: SHARES }));
     thread::scope(|scope| {
         let mut ahead = Ahead::new(scope, 0);
-        iter::from_fn(|| ahead.next_of(&mut jobs)).fold(Growth::default(), Add::add)
+        iter::from_fn(|| ahead.next_of(&mut jobs)).sum()
     })
-}
-
-/// Returns the growth by events, which must have their old objects. It measures what `measured` returns for each object.
-pub(super) fn growth<S: Schema>(
-    events: &[Event<S>],
-    measured: impl Fn(&S::Any) -> S::Any,
-) -> Growth {
-    let of = |object: &S::Any| size::<S>(measured(object));
-    let of_event = |event: &Event<S>| match event {
-        Event::Created(new) => of(new),
-        Event::Updated { old, new } => of(new) + -old.as_ref().map(of).unwrap_or_default(),
-        Event::Deleted(old) => -of(old),
-    };
-    events
-        .iter()
-        .map(of_event)
-        .fold(Growth::default(), Add::add)
-}
-
-/// Returns the size of an object in the log, which is within a few bytes of its size in a saved state.
-fn size<S: Schema>(object: S::Any) -> Growth {
-    let is_outside = kind_of::<S>(&object).is_outside_quota;
-    let all = (S::encoded_change_len(&Event::Created(object)) as u64).cast_signed();
-    Growth {
-        all,
-        in_quota: if is_outside { 0 } else { all },
-    }
 }

@@ -12,6 +12,7 @@ use crate::commit::store_state::{Locked, StoreState};
 use crate::commit::timer::{Operation, Timer};
 use crate::commit::write::WriteTx;
 use crate::commit::writer_lock::WriterGuard;
+use crate::object::kept;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::wait::pending::Pending;
@@ -27,6 +28,7 @@ pub(crate) struct OpenTransaction<'a, S: Schema> {
     /// The epoch that the transaction begins, if any.
     epoch: Option<Epoch>,
     pub(crate) tx: WriteTx<'a, S>,
+    _kept: kept::Scope,
 }
 
 impl<'a, S: Schema> OpenTransaction<'a, S> {
@@ -59,6 +61,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
             base,
             epoch: None,
             tx,
+            _kept: kept::Scope,
         }
     }
 
@@ -133,8 +136,11 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
     #[inline(never)]
     pub(crate) fn propose(self) -> Pending<(), ()> {
         let (shared, version, usage) = (self.shared, self.tx.version(), self.tx.usage);
-        let (tables, changes) = self.tx.into_parts();
-        // Here, because the objects are in this processor's cache.
+        let (tables, mut changes) = self.tx.into_parts();
+        // Here, because this thread has kept the bytes of the objects.
+        if kept::sort() && self.proposer.encodes_payloads() {
+            changes.encode_now();
+        }
         let growth = shared.size.measure(&changes);
         let over_quota = usage.and_then(|usage| usage.refusal(&changes, growth?));
         let ticket = Arc::new(Ticket::default());

@@ -25,7 +25,6 @@ use serde::de::DeserializeOwned;
 
 use self::style::{Form, Style};
 pub use self::survival::{check_decoded, encode_message};
-use crate::object::Object;
 #[doc(hidden)]
 pub use crate::object::content_hash::content_hash;
 use crate::object::error::RuleError;
@@ -34,6 +33,7 @@ pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
 #[doc(hidden)]
 pub use crate::object::plain::{NotPlain, Plain, Probe};
+use crate::object::{Object, with_buffer};
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 
@@ -46,39 +46,52 @@ pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
     measure(object).map(drop)
 }
 
-/// Checks and measures an object in one pass, for [`Object::measure_encoding`](crate::Object::measure_encoding).
+/// Like [`check`], for [`Object::measure_encoding`](crate::Object::measure_encoding).
 ///
 /// # Errors
 /// Like [`check`].
 pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
+    with_buffer(|out| encode_checked(object, out))
+}
+
+/// For the derive: does the work of [`measure`] and [`encode`] in one pass.
+#[doc(hidden)]
+pub fn encode_checked(
+    object: &impl Serialize,
+    out: &mut Vec<u8>,
+) -> Result<Measurement, RuleError> {
     let style = Style::shallow(Form::Compact);
-    let (len, accepts_copies) = match count(&style.of(object)) {
-        Ok(len) => (len, !style.depends_on_form()),
-        // A deep object is not compared with its copy.
-        Err(_) => (deep_len(object)?, true),
-    };
-    Ok(Measurement {
-        len: Some(len),
-        accepts_copies,
-    })
+    let is_deep = write_checked(&style.of(object), object, out)?;
+    // A deep object is not compared with its copy.
+    let accepts_copies = is_deep || !style.depends_on_form();
+    Ok(Measurement { accepts_copies })
 }
 
-/// Returns the size of an encoded value.
-fn count(value: &impl Serialize) -> Result<usize, rmp_serde::encode::Error> {
-    let mut counter = Counter(0);
-    write_named(&mut counter, value).map(|()| counter.0)
+/// Appends a value in a shallow [`Style`]. If that refuses it, appends the same value as `deep`, and returns true.
+fn write_checked(
+    shallow: &impl Serialize,
+    deep: &impl Serialize,
+    out: &mut Vec<u8>,
+) -> Result<bool, RuleError> {
+    let start = out.len();
+    if write_named(out, shallow).is_ok() {
+        return Ok(false);
+    }
+    out.truncate(start);
+    out.append(&mut deep_bytes(deep)?);
+    Ok(true)
 }
 
-/// Like [`count`], for a value that a shallow [`Style`] has refused. It keeps the bytes to find their depth, which is several times slower.
+/// Returns an encoded value. It reads the bytes to find their depth, which is several times slower than a style.
 #[cold]
-fn deep_len(value: &impl Serialize) -> Result<usize, RuleError> {
+fn deep_bytes(value: &impl Serialize) -> Result<Vec<u8>, RuleError> {
     let mut out = DepthLimit::default();
     let written = write_named(&mut out, value);
     if out.is_exceeded {
         let what = format!("it is nested more than {DEPTH_MAX} levels deep");
         return Err(RuleError::new(what));
     }
-    written.map(|()| out.bytes.len()).map_err(RuleError::new)
+    written.map(|()| out.bytes).map_err(RuleError::new)
 }
 
 /// Appends an encoded object, for [`Object::encode`](crate::Object::encode).
@@ -94,7 +107,9 @@ pub fn encode(object: &impl Serialize, out: &mut Vec<u8>) {
 /// # Panics
 /// Like [`encode`].
 pub fn encoded_len(object: &impl Serialize) -> usize {
-    count(object).expect(CHECKED)
+    let mut counter = Counter(0);
+    write_named(&mut counter, object).expect(CHECKED);
+    counter.0
 }
 
 /// Decodes a value in the compact or the [`readable`] encoding.

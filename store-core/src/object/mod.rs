@@ -7,6 +7,7 @@ mod crate_keys;
 pub(crate) mod error;
 pub(crate) mod fnv;
 pub(crate) mod index;
+pub(crate) mod kept;
 pub(crate) mod key;
 pub(crate) mod key_set;
 pub(crate) mod measurement;
@@ -131,6 +132,12 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// Like [`Object::check_encoding`], which the default implementation calls.
     fn measure_encoding(&self) -> Result<Measurement, RuleError> {
         self.check_encoding().map(|()| Measurement::default())
+    }
+
+    /// Set by the derive: does the work of [`Object::measure_encoding`] and [`Object::encode`] in one pass.
+    #[doc(hidden)]
+    fn encode_checked(&self, out: &mut Vec<u8>) -> Result<Measurement, RuleError> {
+        self.measure_encoding().inspect(|_| self.encode(out))
     }
 
     /// Checks the copy that the store has decoded from this object's encoding, and would keep in its place. `decoded` is `None` if there

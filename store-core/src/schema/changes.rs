@@ -2,11 +2,13 @@
 
 use std::fmt;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use proposer::{DecodeError, Payload};
 
+use crate::object::kept::{self, KEPT_BYTES_MAX};
 use crate::schema::event::Event;
+use crate::schema::growth::Growth;
 use crate::schema::originals::Original;
 use crate::schema::{self, Schema, codec, kind_of, read_back};
 
@@ -15,17 +17,27 @@ use crate::schema::{self, Schema, codec, kind_of, read_back};
 const LITTLE_GROWTH: usize = 64;
 
 /// Changes above this size, such as those of a restore, take a noticeable share of the memory.
-const LARGE_BYTES: usize = 16 << 20;
+const LARGE_BYTES: usize = KEPT_BYTES_MAX;
 
 /// The changes of one transaction, in order. Stores submit them to the proposer. Clones share them.
 pub struct Changes<S: Schema> {
     events: Arc<[Event<S>]>,
     /// Computed only once, because it has to visit all fields of the objects.
     encoded_len: usize,
-    /// One for each event, if any has one.
-    originals: Option<Arc<[Option<Arc<Original>>]>>,
+    in_transit: Option<Arc<InTransit>>,
     /// Whether this program is known to read back the objects from its own encoding.
     pub(crate) are_checked: bool,
+}
+
+/// What changes need only until they are applied. The history does not keep it.
+#[derive(Default)]
+struct InTransit {
+    /// The encoded changes, if the writer has prepared them. The first encoding takes them, because a log may keep its payloads.
+    bytes: Mutex<Option<Vec<u8>>>,
+    /// The size of the objects that decoded changes add.
+    added: Option<Growth>,
+    /// One for each decoded change, if any has one.
+    originals: Vec<Option<Arc<Original>>>,
 }
 
 impl<S: Schema> Changes<S> {
@@ -40,7 +52,7 @@ impl<S: Schema> Changes<S> {
         Self {
             events: events.into(),
             encoded_len,
-            originals: None,
+            in_transit: None,
             are_checked: true,
         }
     }
@@ -50,12 +62,32 @@ impl<S: Schema> Changes<S> {
         let events = S::decode_changes(bytes)
             .map_err(|error| codec::unknown_table_of_change::<S>(bytes).unwrap_or(error))?;
         let originals = codec::originals(&events, bytes);
-        Ok(Self {
-            events: events.into(),
-            encoded_len: bytes.len(),
-            originals: (!originals.is_empty()).then(|| originals.into()),
-            are_checked: false,
-        })
+        let mut changes = Self::with_len(events, bytes.len());
+        changes.are_checked = false;
+        if !originals.is_empty() {
+            changes.in_transit().originals = originals;
+        }
+        Ok(changes)
+    }
+
+    fn in_transit(&mut self) -> &mut InTransit {
+        Arc::get_mut(self.in_transit.get_or_insert_default())
+            .expect("no clone because the changes are new")
+    }
+
+    /// Encodes new changes for the log, while this thread [keeps](kept) the bytes of their objects.
+    pub(crate) fn encode_now(&mut self) {
+        if !self.are_large() {
+            let mut bytes = Vec::with_capacity(self.encoded_len);
+            S::encode_changes(self, &mut bytes);
+            self.in_transit().bytes = Mutex::new(Some(bytes));
+        }
+    }
+
+    /// Returns the size of the objects that the changes add.
+    pub(crate) fn added(&self) -> Growth {
+        let known = self.in_transit.as_ref().and_then(|it| it.added);
+        known.unwrap_or_else(|| Growth::added(self))
     }
 
     /// Returns the changes, so that they get their old objects. Clones keep what they have.
@@ -77,13 +109,14 @@ impl<S: Schema> Changes<S> {
         self.encoded_len > LARGE_BYTES
     }
 
-    pub(crate) fn without_originals(self) -> Self {
+    /// Returns what the history keeps.
+    pub(crate) fn bare(self) -> Self {
         Self::with_len(self.events, self.encoded_len)
     }
 
     /// Returns the record from which a change was converted, if it had an earlier format.
     pub(crate) fn original(&self, place: usize) -> Option<Arc<Original>> {
-        self.originals.as_ref()?.get(place)?.clone()
+        self.in_transit.as_ref()?.originals.get(place)?.clone()
     }
 }
 
@@ -110,7 +143,7 @@ impl<S: Schema> Clone for Changes<S> {
         Self {
             events: Arc::clone(&self.events),
             encoded_len: self.encoded_len,
-            originals: self.originals.clone(),
+            in_transit: self.in_transit.clone(),
             are_checked: self.are_checked,
         }
     }
@@ -145,6 +178,7 @@ impl<S: Schema> Payload for Changes<S> {
 
     /// Replaces deleted objects by their tombstones, if those can be read back.
     fn shortened(&self) -> Option<Self> {
+        let _scope = kept::Scope;
         let shorten = |event: &Event<S>| match event {
             Event::Deleted(old) => {
                 let kind = kind_of::<S>(old);
@@ -163,15 +197,26 @@ impl<S: Schema> Payload for Changes<S> {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        S::encode_changes(self, out);
+        let in_transit = self.in_transit.as_ref();
+        match in_transit.and_then(|it| it.bytes.lock().ok()?.take()) {
+            Some(bytes) => out.extend_from_slice(&bytes),
+            None => S::encode_changes(self, out),
+        }
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut changes = Self::decode_unchecked(bytes)?;
-        // The comparison makes another copy of the bytes.
+        let _scope = kept::Scope;
+        // The comparison makes further copies of the bytes.
         let same = if changes.are_large() {
             None
         } else {
+            for object in changes.iter().map(Event::object) {
+                (kind_of::<S>(object).keep)(object);
+            }
+            if kept::sort() {
+                changes.in_transit().added = Some(Growth::added(&changes));
+            }
             read_back::len_if_same(&changes, bytes)
         };
         changes.are_checked = same.is_some();

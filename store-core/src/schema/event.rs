@@ -61,6 +61,22 @@ impl<S: Schema> Event<S> {
         }
     }
 
+    /// Returns the object that the change puts into its table.
+    pub(crate) const fn added(&self) -> Option<&S::Any> {
+        match self {
+            Self::Created(new) | Self::Updated { new, .. } => Some(new),
+            Self::Deleted(_) => None,
+        }
+    }
+
+    /// Returns the object that the change takes out of its table, if known.
+    pub(crate) const fn removed(&self) -> Option<&S::Any> {
+        match self {
+            Self::Deleted(old) => Some(old),
+            Self::Created(_) | Self::Updated { .. } => self.old(),
+        }
+    }
+
     /// Returns the typed change, if the object is of kind `O`.
     #[must_use]
     pub fn of<O: Kind<S>>(&self) -> Option<Change<'_, O>> {

@@ -11,6 +11,7 @@ pub(crate) mod deletion_plan;
 pub(crate) mod event;
 pub(crate) mod extended;
 pub(crate) mod extended_codec;
+pub(crate) mod growth;
 pub(crate) mod kind;
 pub(crate) mod links;
 pub(crate) mod originals;

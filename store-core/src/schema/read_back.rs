@@ -6,8 +6,9 @@
 //!
 //! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
 //!
-//! One pass over a derived object finds its depth, its size, and whether its copy must be compared with it. An exact object needs no other
-//! pass here. Any other object is also encoded, decoded and encoded again. `tests/store/costs.rs` counts the passes.
+//! The first pass over a derived object encodes it, checks its depth, and finds out whether its copy must be compared with it. An exact
+//! object needs no other pass. Any other object is decoded, and its copy is encoded. The last encoding is [kept] for the log and the
+//! size of the state. `tests/store/costs.rs` counts the passes.
 
 use std::{mem, slice};
 
@@ -15,7 +16,7 @@ use proposer::DecodeError;
 
 use crate::object::error::{RuleError, Unreadable};
 use crate::object::measurement::Measurement;
-use crate::object::{distance, with_buffer};
+use crate::object::{distance, kept, with_buffer};
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};
 use crate::wait::panics::caught;
@@ -34,13 +35,13 @@ const NOT_EXACT: &str = "remove `#[object(exact)]`, because the promise does not
 pub(crate) fn written<S: Schema>(change: &mut Event<S>) -> Result<usize, RuleError> {
     let kind = kind_of::<S>(change.object());
     let len = caught(|| {
-        let measured = (kind.measure_encoding)(change.object()).map_err(RuleError::into_source)?;
+        let measured = (kind.check_and_keep)(change.object()).map_err(RuleError::into_source)?;
         if kind.is_exact {
             // A kind that is exact and written by hand has tests of its own.
             if cfg!(debug_assertions) && kind.is_derived {
-                test_exact(change, measured).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
+                test_exact(change).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
             }
-            return Ok((kind.change_len)(change, measured));
+            return Ok(S::encoded_change_len(change));
         }
         settle(change, measured)
     });
@@ -56,7 +57,7 @@ pub(crate) fn converted<S: Schema>(object: &S::Any) -> Result<S::Any, RuleError>
         return Ok(object.clone());
     }
     refusing::<S, _>(object, "cannot be stored", || {
-        let mut change = Event::<S>::Created(object.clone());
+        let (mut change, _scope) = (Event::<S>::Created(object.clone()), kept::Scope);
         settle(&mut change, Measurement::default()).map(|_| change.object().clone())
     })
 }
@@ -105,6 +106,7 @@ pub(crate) fn checked_len<S: Schema>(change: &Event<S>) -> Result<usize, RuleErr
     }
     let what = "must be updated before it can be deleted, because the log stores deleted objects";
     refusing::<S, _>(object, what, || {
+        (kind_of::<S>(object).keep)(object);
         with_buffer(|out| decode(encode(change, out), change).map(|_| out.len()))
     })
 }
@@ -133,14 +135,17 @@ pub(crate) fn write_record<S: Schema>(object: &S::Any, out: &mut Vec<u8>) -> Res
 
 /// Encodes and decodes the object of a change until it no longer changes. Returns the size of the change.
 fn settle<S: Schema>(change: &mut Event<S>, measured: Measurement) -> Result<usize, DecodeError> {
+    let kind = kind_of::<S>(change.object());
     with_buffer(|bytes| {
         encode(change, bytes);
         with_buffer(|again| {
             for round in 0..=CHANGES_MAX {
+                (kind.forget)(change.object());
                 *object_mut(change) = match decode(bytes, change) {
                     Ok(read) if round == 0 && measured.accepts_copies => read,
                     read => check_decoded::<S>(change.object(), read)?,
                 };
+                (kind.keep)(change.object());
                 // A `HashMap` may never come back in the same order.
                 if is_permutation(bytes, encode(change, again)) {
                     return Ok(again.len());
@@ -168,10 +173,9 @@ fn check_decoded<S: Schema>(
 }
 
 /// Tests that the object of a change comes back unchanged, and that the schema knows its size.
-fn test_exact<S: Schema>(change: &Event<S>, measured: Measurement) -> Result<(), DecodeError> {
+fn test_exact<S: Schema>(change: &Event<S>) -> Result<(), DecodeError> {
     let (mut bytes, mut again, mut read) = (Vec::new(), Vec::new(), change.clone());
-    let len = (kind_of::<S>(change.object()).change_len)(change, measured);
-    if len != encode(change, &mut bytes).len() {
+    if S::encoded_change_len(change) != encode(change, &mut bytes).len() {
         return Err("`Schema::encoded_change_len` is not the size of its encoding".into());
     }
     *object_mut(&mut read) = decode(&bytes, change)?;

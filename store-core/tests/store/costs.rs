@@ -4,10 +4,12 @@ use std::cell::Cell;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use proposer::testing::Random;
-use proposer::{Applied, Loopback, Payload as _};
+use proposer::testing::{Random, for_each_seed};
+use proposer::{Applied, Journal, JournalOptions, Loopback, Payload as _, Proposal};
 use serde::{Deserialize, Serialize, Serializer};
-use store_core::{Changes, Key, KeyBuf, Kind, Meta, Object, Schema, Store, Table, schema};
+use store_core::{
+    Changes, Key, KeyBuf, Kind, Meta, Object, Schema, Store, Table, WriteError, WriteTx, schema,
+};
 
 use crate::awkward::{Job, Value};
 use crate::support::manual::Manual;
@@ -90,30 +92,136 @@ struct Host {
 schema! { struct Base { Job, Host, Plain, Exact } }
 schema! { struct Tables: Base { Readable } }
 
-#[test]
-fn a_write_measures_its_object_once() {
-    fn passes<O: Kind<Tables>>(store: &Store<Tables>, object: O) -> usize {
-        calls(|| drop(store.submit(|tx| tx.upsert(object)).wait().unwrap()))
+/// The encoding of the decoded copy. Debug builds make it for exact tables, too.
+const EXACT_CHECK: usize = cfg!(debug_assertions) as usize;
+
+/// Writes ten objects in one transaction, for each kind of table. Returns the serializations for each object.
+fn passes_of_writes(store: &Store<Tables>, len: usize) -> [usize; 3] {
+    macro_rules! passes {
+        ($table:ident) => {{
+            let object = |id| $table {
+                id,
+                text: Counted("x".repeat(len)),
+                ..$table::default()
+            };
+            let write = |tx: &mut WriteTx<'_, Tables>| {
+                (0..10).try_for_each(|id| tx.upsert(object(id)).map(drop))
+            };
+            calls(|| _ = store.update(write).unwrap()) / 10
+        }};
     }
-    /// The encodings before and after decoding. Debug builds make them for exact tables, too.
-    const ROUND_TRIP: usize = 2;
-    let exact = 1 + usize::from(cfg!(debug_assertions)) * ROUND_TRIP;
+    [passes!(Plain), passes!(Exact), passes!(Readable)]
+}
+
+#[test]
+fn a_write_in_memory_encodes_its_object_once_and_its_copy_once() {
     let store = Store::<Tables>::new(Loopback::new()).unwrap();
     for len in [0, 5_000] {
-        macro_rules! passes {
-            ($table:ident) => {
-                passes(
-                    &store,
-                    $table {
-                        text: Counted("x".repeat(len)),
-                        ..$table::default()
-                    },
-                )
-            };
-        }
-        assert_eq!(passes!(Plain), 1 + ROUND_TRIP);
-        assert_eq!([passes!(Exact), passes!(Readable)], [exact; 2]);
+        let exact = 1 + EXACT_CHECK;
+        assert_eq!(passes_of_writes(&store, len), [2, exact, exact]);
     }
+}
+
+/// A single writer flushes on its own thread, so this counts the work of the log. `proposer-raft` counts that of three members.
+#[test]
+fn a_journal_and_a_quota_only_measure_the_old_object() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = || {
+        let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+        let store = Store::<Tables>::new(journal).unwrap();
+        store.set_quota(Some(1 << 20));
+        store
+    };
+    let (store, exact) = (open(), 1 + EXACT_CHECK);
+    assert_eq!(passes_of_writes(&store, 5_000), [2, exact, exact]);
+    assert_eq!(passes_of_writes(&store, 0), [3, exact + 1, exact + 1]);
+    let size = store.stats().state_bytes;
+    drop(store);
+    assert_eq!(open().stats().state_bytes, size);
+}
+
+#[test]
+fn a_replay_serializes_nothing() {
+    let logs = [Manual::new(), Manual::new()];
+    let [leader, _restarted] = logs.clone().map(|log| Store::<Tables>::new(log).unwrap());
+    let _pending = leader.submit(|tx| tx.create(Plain::default()));
+    let (Proposal { id, epoch, payload }, mut bytes) = (logs[0].proposals().remove(0), Vec::new());
+    payload.encode(&mut bytes);
+    let (payload, decoded) = (bytes.as_slice(), DECODED.get());
+    let replay = || {
+        assert_eq!(
+            logs[1].replica().replay(&[Proposal { id, epoch, payload }]),
+            1
+        )
+    };
+    assert_eq!((calls(replay), DECODED.get() - decoded), (0, 1));
+}
+
+/// The log and the size of the state take the bytes that the writes have made, whatever else the transaction did.
+#[test]
+fn the_prepared_bytes_are_the_encoding_of_the_changes() {
+    fn write(tx: &mut WriteTx<'_, Tables>, random: &mut Random) -> Result<(), WriteError> {
+        let (id, text) = (random.below(4) as u64, "x".repeat(1 << random.below(17)));
+        let address = random.one_in(2).then_some(Ipv4Addr::LOCALHOST);
+        macro_rules! write {
+            ($table:ident, $value:expr) => {{
+                if random.one_in(4) {
+                    return Ok(tx.delete::<$table>(&id).map(drop)?);
+                }
+                let (meta, text, values) = (Meta::default(), Counted(text), vec![$value]);
+                tx.upsert($table {
+                    id,
+                    meta,
+                    text,
+                    address,
+                    values,
+                })
+                .map(drop)
+            }};
+        }
+        match random.below(5) {
+            0 => write!(Exact, Value::nested(random.below(140))),
+            1 => write!(Readable, Value::Wide(random.number().into())),
+            2 => tx.step(|tx| (0..3).try_for_each(|_| write(tx, random))),
+            _ => write!(Plain, Value::random(random).0),
+        }
+    }
+    for_each_seed(
+        "cargo test --workspace --test store the_prepared_bytes",
+        5,
+        |seed| {
+            let (mut random, logs) = (Random::new(seed), [Manual::new(), Manual::new()]);
+            let [leader, follower] = logs.clone().map(|log| Store::<Tables>::new(log).unwrap());
+            for store in [&leader, &follower] {
+                store.set_quota(Some(u64::MAX));
+            }
+            for _ in 0..20 {
+                let _pending = leader.submit(|tx| {
+                    (0..random.below(8)).for_each(|_| drop(write(tx, &mut random)));
+                    tx.upsert(Plain::default())
+                });
+                let mut proposal = logs[0].proposals().remove(0);
+                let (mut prepared, mut encoded) = (Vec::new(), Vec::new());
+                assert_eq!(calls(|| proposal.payload.encode(&mut prepared)), 0);
+                // The first encoding has taken the prepared bytes, so a log that keeps the payload does not keep them.
+                assert!(calls(|| proposal.payload.encode(&mut encoded)) > 0);
+                assert!(prepared == encoded && proposal.payload.encoded_len() == encoded.len());
+                logs[0].commit(1);
+                proposal.payload = Changes::decode(&prepared).unwrap();
+                assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
+
+                let (counted, mut saved) = (Manual::new(), Vec::new());
+                let _store = Store::<Tables>::new(counted.clone()).unwrap();
+                leader.save(&mut saved).unwrap();
+                counted.replica().restore(&mut saved.as_slice()).unwrap();
+                let size = counted.replica().state_bytes();
+                assert_eq!(
+                    [&leader, &follower].map(|it| it.stats().state_bytes),
+                    [size; 2]
+                );
+            }
+        },
+    );
 }
 
 /// The first object of a table is always decoded.

@@ -8,6 +8,7 @@ mod catch_up_calls;
 mod cluster;
 mod commands;
 mod conformance;
+mod costs;
 mod damage;
 mod descriptors;
 mod directories;

@@ -125,7 +125,7 @@ impl<S: Schema> StoreState<S> {
             });
         }
         self.unchecked.arrive(saved);
-        let growth = self.size.measure(&difference);
+        let growth = self.size.measure_difference(&difference);
         let root = Arc::new(Root { position, tables });
         self.step(&serial, &mut after, |pipeline, effects| {
             pipeline.restore(root, difference, effects);

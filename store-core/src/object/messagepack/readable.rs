@@ -9,6 +9,7 @@ use super::style::{Form, Style};
 use crate::object::error::RuleError;
 use crate::object::measurement::Measurement;
 use crate::object::nesting::READABLE;
+use crate::object::with_buffer;
 
 /// The byte before a value in the readable encoding. `MessagePack` never uses it, so a decoder that does not know it fails.
 pub const MARK: u8 = READABLE;
@@ -26,12 +27,19 @@ pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
 /// # Errors
 /// Like [`check`](super::check).
 pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
-    let len = super::count(&Style::shallow(Form::Readable).of(object))
-        .or_else(|_| super::deep_len(&Style::new(Form::Readable).of(object)))?;
-    Ok(Measurement {
-        len: Some(1 + len),
-        ..Measurement::default()
-    })
+    with_buffer(|out| encode_checked(object, out))
+}
+
+/// Like [`encode_checked`](super::encode_checked), for the readable encoding.
+#[doc(hidden)]
+pub fn encode_checked(
+    object: &impl Serialize,
+    out: &mut Vec<u8>,
+) -> Result<Measurement, RuleError> {
+    let (shallow, deep) = (Style::shallow(Form::Readable), Style::new(Form::Readable));
+    out.push(MARK);
+    super::write_checked(&shallow.of(object), &deep.of(object), out)?;
+    Ok(Measurement::default())
 }
 
 /// Like [`encode`](super::encode), for the readable encoding.

@@ -1,0 +1,133 @@
+//! Keeps the bytes of the derived objects that this thread has just encoded, so that later steps take those bytes or their length.
+//!
+//! The bytes cannot be an argument of these steps: only the schema knows how a change is encoded, and programs implement its methods. So
+//! this is a cache, and a step that misses it encodes the object again.
+//!
+//! Invariant: an entry has the encoding of the object at its address. Its weak reference keeps other objects from that address, and keeps
+//! the object from being changed in place.
+
+use std::any::Any;
+use std::cell::Cell;
+use std::ops::Range;
+use std::sync::{Arc, Weak};
+
+use crate::object::{BUFFER_BYTES_MAX, Object};
+
+/// Above this size, the cache begins again. A large transaction then needs no memory for a further copy.
+pub(crate) const KEPT_BYTES_MAX: usize = 16 << 20;
+
+thread_local! {
+    static KEPT: Cell<Option<Box<Kept>>> = const { Cell::new(None) };
+}
+
+#[derive(Default)]
+struct Kept {
+    bytes: Vec<u8>,
+    entries: Vec<Entry>,
+}
+
+struct Entry {
+    object: Weak<dyn Any>,
+    bytes: Range<usize>,
+}
+
+/// Empties the cache of its thread when it is dropped.
+pub(crate) struct Scope;
+
+impl Drop for Scope {
+    fn drop(&mut self) {
+        with_kept(Kept::clear);
+    }
+}
+
+/// Lends the cache. It is absent meanwhile, because a program's encoder may write to another store.
+#[inline]
+fn with_kept<T>(work: impl FnOnce(&mut Kept) -> T) -> T {
+    // A thread that ends has no cache any more, but the destructors of its other variables may still write.
+    let mut kept = KEPT.try_with(Cell::take).ok().flatten().unwrap_or_default();
+    let result = work(&mut kept);
+    let _ = KEPT.try_with(|cell| cell.set(Some(kept)));
+    result
+}
+
+impl Kept {
+    fn clear(&mut self) {
+        self.bytes.clear();
+        self.entries.clear();
+        if self.bytes.capacity() > BUFFER_BYTES_MAX {
+            *self = Self::default();
+        }
+    }
+
+    /// Finds the newest entry, and after [`sort`] all others.
+    fn find(&self, address: usize) -> Option<&[u8]> {
+        let newest = self.entries.last().filter(|it| it.address() == address);
+        let entry = newest.or_else(|| {
+            let at = self.entries.binary_search_by_key(&address, Entry::address);
+            self.entries.get(at.ok()?)
+        })?;
+        Some(&self.bytes[entry.bytes.clone()])
+    }
+}
+
+impl Entry {
+    fn address(&self) -> usize {
+        self.object.as_ptr().addr()
+    }
+}
+
+/// Keeps what `encode` appends, as the encoding of an object.
+pub(crate) fn keep<O: Object, T, E>(
+    object: &Arc<O>,
+    encode: impl FnOnce(&O, &mut Vec<u8>) -> Result<T, E>,
+) -> Result<T, E> {
+    with_kept(|kept| {
+        if kept.bytes.len() > KEPT_BYTES_MAX {
+            kept.clear();
+        }
+        let start = kept.bytes.len();
+        let result = encode(object, &mut kept.bytes);
+        if result.is_ok() {
+            let (object, bytes) = (Arc::downgrade(object), start..kept.bytes.len());
+            kept.entries.push(Entry { object, bytes });
+        } else {
+            kept.bytes.truncate(start);
+        }
+        result
+    })
+}
+
+/// Forgets an object, if it has the last bytes.
+pub(crate) fn forget<O>(object: &Arc<O>) {
+    with_kept(|kept| {
+        let (address, end) = (Arc::as_ptr(object).addr(), kept.bytes.len());
+        let is_last = |entry: &mut Entry| entry.address() == address && entry.bytes.end == end;
+        if let Some(entry) = kept.entries.pop_if(is_last) {
+            kept.bytes.truncate(entry.bytes.start);
+        }
+    });
+}
+
+/// Makes all objects that were kept so far available. Returns whether there are any.
+pub(crate) fn sort() -> bool {
+    with_kept(|kept| {
+        kept.entries.sort_unstable_by_key(Entry::address);
+        !kept.entries.is_empty()
+    })
+}
+
+/// Appends an encoded object.
+pub(crate) fn encode<O: Object>(object: &Arc<O>, out: &mut Vec<u8>) {
+    if read(object, |bytes| out.extend_from_slice(bytes)).is_none() {
+        object.encode(out);
+    }
+}
+
+/// Returns the size of an encoded object.
+pub(crate) fn encoded_len<O: Object>(object: &Arc<O>) -> usize {
+    read(object, <[u8]>::len).unwrap_or_else(|| object.encoded_len())
+}
+
+fn read<O: Object, T>(object: &Arc<O>, read: impl FnOnce(&[u8]) -> T) -> Option<T> {
+    O::IS_DERIVED.then(|| with_kept(|kept| kept.find(Arc::as_ptr(object).addr()).map(read)))?
+}

@@ -70,12 +70,6 @@ pub trait Proposer<T>: Send + Sync + 'static {
         false
     }
 
-    /// For `Loopback`: whether the log encodes the payloads that it is given. A store then prepares their bytes.
-    #[doc(hidden)]
-    fn encodes_payloads(&self) -> bool {
-        true
-    }
-
     /// Returns the committed transactions with `after < version <= through`, in ascending order and without gaps.
     ///
     /// # Errors
@@ -163,6 +157,13 @@ pub trait Proposer<T>: Send + Sync + 'static {
         (inner.key)(inner.proposer)
     }
 
+    /// For `Loopback`: whether the log encodes the payloads that it is given. A store then prepares their bytes.
+    #[doc(hidden)]
+    fn encodes_payloads(&self) -> bool {
+        self.wrapped()
+            .is_none_or(|inner| (inner.encodes_payloads)(inner.proposer))
+    }
+
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
     ///
     /// Calling it again changes nothing.
@@ -188,10 +189,6 @@ impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
 
     fn joins_previous(&self, id: ProposalId) -> bool {
         (**self).joins_previous(id)
-    }
-
-    fn encodes_payloads(&self) -> bool {
-        (**self).encodes_payloads()
     }
 
     fn changes_between(

@@ -15,6 +15,7 @@ pub struct Wrapped<'a> {
     pub(crate) payload_bytes_max: fn(&dyn Any) -> Option<usize>,
     pub(crate) is_read_replica: fn(&dyn Any) -> bool,
     pub(crate) key: fn(&dyn Any) -> Option<Key>,
+    pub(crate) encodes_payloads: fn(&dyn Any) -> bool,
 }
 
 impl<'a> Wrapped<'a> {
@@ -29,6 +30,7 @@ impl<'a> Wrapped<'a> {
             payload_bytes_max: |any| typed::<P>(any).payload_bytes_max(),
             is_read_replica: |any| typed::<P>(any).is_read_replica(),
             key: |any| typed::<P>(any).key(),
+            encodes_payloads: |any| typed::<P>(any).encodes_payloads(),
         }
     }
 }

@@ -28,7 +28,8 @@ pub(crate) struct OpenTransaction<'a, S: Schema> {
     /// The epoch that the transaction begins, if any.
     epoch: Option<Epoch>,
     pub(crate) tx: WriteTx<'a, S>,
-    _kept: kept::Scope,
+    /// `None` if the log needs no bytes. Counting the bytes of a small object is much faster than keeping them.
+    kept: Option<kept::Scope>,
 }
 
 impl<'a, S: Schema> OpenTransaction<'a, S> {
@@ -61,7 +62,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
             base,
             epoch: None,
             tx,
-            _kept: kept::Scope,
+            kept: proposer.encodes_payloads().then(kept::Scope::open),
         }
     }
 
@@ -138,7 +139,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         let (shared, version, usage) = (self.shared, self.tx.version(), self.tx.usage);
         let (tables, mut changes) = self.tx.into_parts();
         // Here, because this thread has kept the bytes of the objects.
-        if kept::sort() && self.proposer.encodes_payloads() {
+        if self.kept.is_some() {
             changes.encode_now();
         }
         let growth = shared.size.measure(&changes);

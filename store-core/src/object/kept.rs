@@ -8,16 +8,20 @@
 
 use std::any::Any;
 use std::cell::Cell;
+use std::marker::PhantomData;
 use std::ops::Range;
 use std::sync::{Arc, Weak};
 
+use crate::object::error::RuleError;
+use crate::object::measurement::Measurement;
 use crate::object::{BUFFER_BYTES_MAX, Object};
 
-/// Above this size, the cache begins again. A large transaction then needs no memory for a further copy.
+/// Above this size, the cache begins again, so that it does not hold a copy of a large transaction.
 pub(crate) const KEPT_BYTES_MAX: usize = 16 << 20;
 
 thread_local! {
     static KEPT: Cell<Option<Box<Kept>>> = const { Cell::new(None) };
+    static OPEN_SCOPES: Cell<usize> = const { Cell::new(0) };
 }
 
 #[derive(Default)]
@@ -31,13 +35,27 @@ struct Entry {
     bytes: Range<usize>,
 }
 
-/// Empties the cache of its thread when it is dropped.
-pub(crate) struct Scope;
+/// Lets its thread keep bytes. Another thread that borrows a transaction keeps none, because nothing would empty its cache.
+pub(crate) struct Scope(PhantomData<*const ()>);
+
+impl Scope {
+    #[inline]
+    pub(crate) fn open() -> Self {
+        OPEN_SCOPES.set(OPEN_SCOPES.get() + 1);
+        Self(PhantomData)
+    }
+}
 
 impl Drop for Scope {
     fn drop(&mut self) {
+        OPEN_SCOPES.set(OPEN_SCOPES.get() - 1);
         with_kept(Kept::clear);
     }
+}
+
+#[inline]
+pub(crate) fn is_open() -> bool {
+    OPEN_SCOPES.get() > 0
 }
 
 /// Lends the cache. It is absent meanwhile, because a program's encoder may write to another store.
@@ -76,17 +94,19 @@ impl Entry {
     }
 }
 
-/// Keeps what `encode` appends, as the encoding of an object.
-pub(crate) fn keep<O: Object, T, E>(
-    object: &Arc<O>,
-    encode: impl FnOnce(&O, &mut Vec<u8>) -> Result<T, E>,
-) -> Result<T, E> {
+/// Checks that an object can be encoded, and keeps its bytes if it is derived.
+///
+/// A schema with an encoding of its own may never call [`Object::encode`], so only the derived one is known to work.
+pub(crate) fn check_and_keep<O: Object>(object: &Arc<O>) -> Result<Measurement, RuleError> {
+    if !O::IS_DERIVED || !is_open() {
+        return object.measure_encoding();
+    }
     with_kept(|kept| {
         if kept.bytes.len() > KEPT_BYTES_MAX {
             kept.clear();
         }
         let start = kept.bytes.len();
-        let result = encode(object, &mut kept.bytes);
+        let result = object.encode_checked(&mut kept.bytes);
         if result.is_ok() {
             let (object, bytes) = (Arc::downgrade(object), start..kept.bytes.len());
             kept.entries.push(Entry { object, bytes });
@@ -99,6 +119,9 @@ pub(crate) fn keep<O: Object, T, E>(
 
 /// Forgets an object, if it has the last bytes.
 pub(crate) fn forget<O>(object: &Arc<O>) {
+    if !is_open() {
+        return;
+    }
     with_kept(|kept| {
         let (address, end) = (Arc::as_ptr(object).addr(), kept.bytes.len());
         let is_last = |entry: &mut Entry| entry.address() == address && entry.bytes.end == end;
@@ -108,12 +131,13 @@ pub(crate) fn forget<O>(object: &Arc<O>) {
     });
 }
 
-/// Makes all objects that were kept so far available. Returns whether there are any.
-pub(crate) fn sort() -> bool {
-    with_kept(|kept| {
-        kept.entries.sort_unstable_by_key(Entry::address);
-        !kept.entries.is_empty()
-    })
+/// Makes all objects that were kept so far available.
+pub(crate) fn sort() {
+    with_kept(|kept| kept.entries.sort_unstable_by_key(Entry::address));
+}
+
+pub(crate) fn has<O: Object>(object: &Arc<O>) -> bool {
+    read(object, |_| ()).is_some()
 }
 
 /// Appends an encoded object.
@@ -129,5 +153,6 @@ pub(crate) fn encoded_len<O: Object>(object: &Arc<O>) -> usize {
 }
 
 fn read<O: Object, T>(object: &Arc<O>, read: impl FnOnce(&[u8]) -> T) -> Option<T> {
-    O::IS_DERIVED.then(|| with_kept(|kept| kept.find(Arc::as_ptr(object).addr()).map(read)))?
+    (O::IS_DERIVED && is_open())
+        .then(|| with_kept(|kept| kept.find(Arc::as_ptr(object).addr()).map(read)))?
 }

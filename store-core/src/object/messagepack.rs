@@ -25,6 +25,7 @@ use serde::de::DeserializeOwned;
 
 use self::style::{Form, Style};
 pub use self::survival::{check_decoded, encode_message};
+use crate::object::Object;
 #[doc(hidden)]
 pub use crate::object::content_hash::content_hash;
 use crate::object::error::RuleError;
@@ -33,7 +34,6 @@ pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
 #[doc(hidden)]
 pub use crate::object::plain::{NotPlain, Plain, Probe};
-use crate::object::{Object, with_buffer};
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 
@@ -46,12 +46,17 @@ pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
     measure(object).map(drop)
 }
 
-/// Like [`check`], for [`Object::measure_encoding`](crate::Object::measure_encoding).
+/// Checks and measures an object in one pass, for [`Object::measure_encoding`](crate::Object::measure_encoding).
 ///
 /// # Errors
 /// Like [`check`].
 pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
-    with_buffer(|out| encode_checked(object, out))
+    let style = Style::shallow(Form::Compact);
+    Ok(match count(&style.of(object)) {
+        Ok(len) => Measurement::of(len, !style.depends_on_form()),
+        // A deep object is not compared with its copy.
+        Err(_) => Measurement::of(deep_bytes(object)?.len(), true),
+    })
 }
 
 /// For the derive: does the work of [`measure`] and [`encode`] in one pass.
@@ -60,11 +65,18 @@ pub fn encode_checked(
     object: &impl Serialize,
     out: &mut Vec<u8>,
 ) -> Result<Measurement, RuleError> {
-    let style = Style::shallow(Form::Compact);
+    let (style, start) = (Style::shallow(Form::Compact), out.len());
     let is_deep = write_checked(&style.of(object), object, out)?;
-    // A deep object is not compared with its copy.
-    let accepts_copies = is_deep || !style.depends_on_form();
-    Ok(Measurement { accepts_copies })
+    Ok(Measurement::of(
+        out.len() - start,
+        is_deep || !style.depends_on_form(),
+    ))
+}
+
+/// Returns the size of an encoded value.
+fn count(value: &impl Serialize) -> Result<usize, rmp_serde::encode::Error> {
+    let mut counter = Counter(0);
+    write_named(&mut counter, value).map(|()| counter.0)
 }
 
 /// Appends a value in a shallow [`Style`]. If that refuses it, appends the same value as `deep`, and returns true.
@@ -107,9 +119,7 @@ pub fn encode(object: &impl Serialize, out: &mut Vec<u8>) {
 /// # Panics
 /// Like [`encode`].
 pub fn encoded_len(object: &impl Serialize) -> usize {
-    let mut counter = Counter(0);
-    write_named(&mut counter, object).expect(CHECKED);
-    counter.0
+    count(object).expect(CHECKED)
 }
 
 /// Decodes a value in the compact or the [`readable`] encoding.

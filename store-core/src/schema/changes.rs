@@ -75,9 +75,12 @@ impl<S: Schema> Changes<S> {
             .expect("no clone because the changes are new")
     }
 
-    /// Encodes new changes for the log, while this thread [keeps](kept) the bytes of their objects.
+    /// Encodes new changes for the log, if this thread has [kept] the bytes of all their objects. Otherwise the log's thread encodes them,
+    /// which holds no writer lock.
     pub(crate) fn encode_now(&mut self) {
-        if !self.are_large() {
+        kept::sort();
+        let is_kept = |object| (kind_of::<S>(object).is_kept)(object);
+        if !self.are_large() && self.iter().map(Event::object).all(is_kept) {
             let mut bytes = Vec::with_capacity(self.encoded_len);
             S::encode_changes(self, &mut bytes);
             self.in_transit().bytes = Mutex::new(Some(bytes));
@@ -178,7 +181,6 @@ impl<S: Schema> Payload for Changes<S> {
 
     /// Replaces deleted objects by their tombstones, if those can be read back.
     fn shortened(&self) -> Option<Self> {
-        let _scope = kept::Scope;
         let shorten = |event: &Event<S>| match event {
             Event::Deleted(old) => {
                 let kind = kind_of::<S>(old);
@@ -206,15 +208,14 @@ impl<S: Schema> Payload for Changes<S> {
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut changes = Self::decode_unchecked(bytes)?;
-        let _scope = kept::Scope;
+        let _scope = kept::Scope::open();
         // The comparison makes further copies of the bytes.
         let same = if changes.are_large() {
             None
         } else {
-            for object in changes.iter().map(Event::object) {
-                (kind_of::<S>(object).keep)(object);
-            }
-            if kept::sort() {
+            let mut objects = changes.iter().map(Event::object);
+            if objects.all(read_back::keep::<S>) {
+                kept::sort();
                 changes.in_transit().added = Some(Growth::added(&changes));
             }
             read_back::len_if_same(&changes, bytes)

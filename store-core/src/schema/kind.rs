@@ -2,7 +2,6 @@
 
 use std::any::{TypeId, type_name};
 use std::cmp::Ordering;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::{fmt, mem};
 
@@ -14,7 +13,7 @@ use crate::object::error::{CreateError, RuleError, Unreadable};
 use crate::object::index::IndexDef;
 use crate::object::key::KeyBuf;
 use crate::object::key_set::with_key_sets;
-use crate::object::measurement::Measurement;
+use crate::object::measurement::{self, Measurement};
 use crate::object::meta::Meta;
 use crate::object::nesting::with_stack_for;
 use crate::object::reference::{Reference, References};
@@ -125,11 +124,11 @@ pub struct KindDef<S: Schema> {
     pub(crate) key_text: fn(&S::Any) -> String,
     /// Whether the second object has the same kind and primary key as the first.
     pub(crate) has_key_of: fn(&S::Any, &S::Any) -> bool,
-    /// Checks that an object can be encoded. If it is derived, that [keeps](kept) its bytes.
     pub(crate) check_and_keep: fn(&S::Any) -> Result<Measurement, RuleError>,
-    /// Keeps the bytes of an object that can be encoded, if it is derived.
-    pub(crate) keep: fn(&S::Any),
+    pub(crate) is_kept: fn(&S::Any) -> bool,
     pub(crate) forget: fn(&S::Any),
+    /// Returns the size of a change by the schema, and reuses the measurement of its object.
+    pub(crate) change_len: fn(&Event<S>, Measurement) -> usize,
     pub(crate) check_decoded: CheckDecoded<S>,
     pub(crate) without_meta: fn(&S::Any) -> Option<S::Any>,
     pub(crate) tombstone: fn(&S::Any) -> Option<S::Any>,
@@ -200,9 +199,13 @@ impl<S: Schema> KindDef<S> {
             has_key_of: |object, other| {
                 O::unwrap(other).is_some_and(|other| other.key() == typed::<S, O>(object).key())
             },
-            check_and_keep: check_and_keep::<S, O>,
-            keep: keep::<S, O>,
+            check_and_keep: |object| kept::check_and_keep(typed::<S, O>(object)),
+            is_kept: |object| kept::has(typed::<S, O>(object)),
             forget: |object| kept::forget(typed::<S, O>(object)),
+            change_len: |change, measured| {
+                let object = typed::<S, O>(change.object());
+                measured.reused_in(object, || S::encoded_change_len(change))
+            },
             check_decoded: |object, decoded| {
                 typed::<S, O>(object)
                     .check_decoded(decoded.map(|decoded| &**typed::<S, O>(decoded)))
@@ -216,7 +219,7 @@ impl<S: Schema> KindDef<S> {
             },
             encode: |object, out| kept::encode(typed::<S, O>(object), out),
             content_hash: |object| typed::<S, O>(object).content_hash(),
-            encoded_len: |object| kept::encoded_len(typed::<S, O>(object)),
+            encoded_len: |object| measurement::encoded_len(typed::<S, O>(object)),
             read_ahead: |object, part| read_ahead::of_object::<O>(typed::<S, O>(object), part),
             read_ahead_of_change: |tables, object, stage| {
                 tables.get::<O>().read_ahead(typed::<S, O>(object), stage);
@@ -252,7 +255,6 @@ impl<S: Schema> KindDef<S> {
     #[doc(hidden)]
     pub fn convert(&self, format: u32, bytes: &[u8]) -> Result<Vec<u8>, DecodeError> {
         let (object, mut out) = ((self.decode)(format, bytes)?, Vec::new());
-        let _scope = kept::Scope;
         (self.check_and_keep)(&object)?;
         (self.encode)(&object, &mut out);
         Ok(out)
@@ -273,25 +275,6 @@ impl<S: Schema> fmt::Debug for KindDef<S> {
 
 fn typed<S: Schema, O: Kind<S>>(object: &S::Any) -> &Arc<O> {
     O::unwrap(object).expect("a kind's functions are called with objects of that kind")
-}
-
-fn check_and_keep<S: Schema, O: Kind<S>>(object: &S::Any) -> Result<Measurement, RuleError> {
-    let object = typed::<S, O>(object);
-    // A schema with an encoding of its own may never call `Object::encode`, so only the derived one is known to work.
-    if O::IS_DERIVED {
-        kept::keep(object, O::encode_checked)
-    } else {
-        object.measure_encoding()
-    }
-}
-
-fn keep<S: Schema, O: Kind<S>>(object: &S::Any) {
-    if O::IS_DERIVED {
-        let Ok(()) = kept::keep(typed::<S, O>(object), |object, out| {
-            object.encode(out);
-            Ok::<_, Infallible>(())
-        });
-    }
 }
 
 /// Applies a committed change, and gives it its old object.

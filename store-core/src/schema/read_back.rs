@@ -6,9 +6,9 @@
 //!
 //! Everything here goes through the methods of the [`Schema`], because a schema may have an encoding of its own.
 //!
-//! The first pass over a derived object encodes it, checks its depth, and finds out whether its copy must be compared with it. An exact
-//! object needs no other pass. Any other object is decoded, and its copy is encoded. The last encoding is [kept] for the log and the
-//! size of the state. `tests/store/costs.rs` counts the passes.
+//! The first pass over a derived object checks its depth, measures it, and finds out whether its copy must be compared with it. If the log
+//! needs bytes, that pass also encodes it. An exact object needs no other pass. Any other object is decoded, and its copy is encoded. The
+//! last encoding is [kept] for the log and the size of the state. `tests/store/costs.rs` counts the passes.
 
 use std::{mem, slice};
 
@@ -39,9 +39,9 @@ pub(crate) fn written<S: Schema>(change: &mut Event<S>) -> Result<usize, RuleErr
         if kind.is_exact {
             // A kind that is exact and written by hand has tests of its own.
             if cfg!(debug_assertions) && kind.is_derived {
-                test_exact(change).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
+                test_exact(change, measured).map_err(|cause| format!("{NOT_EXACT}: {cause}"))?;
             }
-            return Ok(S::encoded_change_len(change));
+            return Ok((kind.change_len)(change, measured));
         }
         settle(change, measured)
     });
@@ -57,9 +57,15 @@ pub(crate) fn converted<S: Schema>(object: &S::Any) -> Result<S::Any, RuleError>
         return Ok(object.clone());
     }
     refusing::<S, _>(object, "cannot be stored", || {
-        let (mut change, _scope) = (Event::<S>::Created(object.clone()), kept::Scope);
+        let mut change = Event::<S>::Created(object.clone());
         settle(&mut change, Measurement::default()).map(|_| change.object().clone())
     })
+}
+
+/// Keeps the bytes of an object, and returns true, if it is derived and a scope is open. An error is left to the step that needs the bytes.
+pub(crate) fn keep<S: Schema>(object: &S::Any) -> bool {
+    let kind = kind_of::<S>(object);
+    kept::is_open() && kind.is_derived && (kind.check_and_keep)(object).is_ok()
 }
 
 /// Returns the size of a change in the log. Measures it, because a wrong `encoded_len` would make the entry unreadable.
@@ -101,12 +107,16 @@ pub(crate) fn is_logged_as<S: Schema>(object: &S::Any, record: &[u8]) -> bool {
 #[inline(never)]
 pub(crate) fn checked_len<S: Schema>(change: &Event<S>) -> Result<usize, RuleError> {
     let object = change.object();
-    if kind_of::<S>(object).is_exact || !matches!(change, Event::Deleted(_)) {
+    if !matches!(change, Event::Deleted(_)) {
+        return Ok(len(change));
+    }
+    if kind_of::<S>(object).is_exact {
+        keep::<S>(object);
         return Ok(len(change));
     }
     let what = "must be updated before it can be deleted, because the log stores deleted objects";
     refusing::<S, _>(object, what, || {
-        (kind_of::<S>(object).keep)(object);
+        keep::<S>(object);
         with_buffer(|out| decode(encode(change, out), change).map(|_| out.len()))
     })
 }
@@ -145,7 +155,7 @@ fn settle<S: Schema>(change: &mut Event<S>, measured: Measurement) -> Result<usi
                     Ok(read) if round == 0 && measured.accepts_copies => read,
                     read => check_decoded::<S>(change.object(), read)?,
                 };
-                (kind.keep)(change.object());
+                keep::<S>(change.object());
                 // A `HashMap` may never come back in the same order.
                 if is_permutation(bytes, encode(change, again)) {
                     return Ok(again.len());
@@ -173,9 +183,10 @@ fn check_decoded<S: Schema>(
 }
 
 /// Tests that the object of a change comes back unchanged, and that the schema knows its size.
-fn test_exact<S: Schema>(change: &Event<S>) -> Result<(), DecodeError> {
+fn test_exact<S: Schema>(change: &Event<S>, measured: Measurement) -> Result<(), DecodeError> {
     let (mut bytes, mut again, mut read) = (Vec::new(), Vec::new(), change.clone());
-    if S::encoded_change_len(change) != encode(change, &mut bytes).len() {
+    let len = (kind_of::<S>(change.object()).change_len)(change, measured);
+    if len != encode(change, &mut bytes).len() {
         return Err("`Schema::encoded_change_len` is not the size of its encoding".into());
     }
     *object_mut(&mut read) = decode(&bytes, change)?;

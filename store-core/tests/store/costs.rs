@@ -3,12 +3,14 @@
 use std::cell::Cell;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::thread;
 
 use proposer::testing::{Random, for_each_seed};
 use proposer::{Applied, Journal, JournalOptions, Loopback, Payload as _, Proposal};
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::{
-    Changes, Key, KeyBuf, Kind, Meta, Object, Schema, Store, Table, WriteError, WriteTx, schema,
+    Changes, Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Table, WriteError, WriteTx,
+    schema,
 };
 
 use crate::awkward::{Job, Value};
@@ -114,11 +116,12 @@ fn passes_of_writes(store: &Store<Tables>, len: usize) -> [usize; 3] {
 }
 
 #[test]
-fn a_write_in_memory_encodes_its_object_once_and_its_copy_once() {
+fn a_write_in_memory_measures_its_object_once() {
     let store = Store::<Tables>::new(Loopback::new()).unwrap();
     for len in [0, 5_000] {
-        let exact = 1 + EXACT_CHECK;
-        assert_eq!(passes_of_writes(&store, len), [2, exact, exact]);
+        // No bytes are kept, so the round trip encodes the object and its copy.
+        let exact = 1 + 2 * EXACT_CHECK;
+        assert_eq!(passes_of_writes(&store, len), [1 + 2, exact, exact]);
     }
 }
 
@@ -138,6 +141,21 @@ fn a_journal_and_a_quota_only_measure_the_old_object() {
     let size = store.stats().state_bytes;
     drop(store);
     assert_eq!(open().stats().state_bytes, size);
+}
+
+/// Nothing would empty the cache of that thread, so it would hold the memory of objects that are long gone.
+#[test]
+fn a_thread_that_borrows_a_transaction_keeps_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+    let store = Store::<Tables>::new(journal).unwrap();
+    let weak_counts = store.update(|tx| {
+        let mut write = || tx.upsert(Plain::default()).map(|it| Arc::weak_count(&it));
+        let borrowed = thread::scope(|scope| scope.spawn(&mut write).join().unwrap())?;
+        Ok::<_, WriteError>([borrowed, write()?])
+    });
+    assert_eq!(weak_counts.unwrap().value, [0, 1]);
+    assert_eq!(Arc::weak_count(store.view().get::<Plain>(&0).unwrap()), 0);
 }
 
 #[test]

@@ -9,7 +9,6 @@ use super::style::{Form, Style};
 use crate::object::error::RuleError;
 use crate::object::measurement::Measurement;
 use crate::object::nesting::READABLE;
-use crate::object::with_buffer;
 
 /// The byte before a value in the readable encoding. `MessagePack` never uses it, so a decoder that does not know it fails.
 pub const MARK: u8 = READABLE;
@@ -27,7 +26,10 @@ pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
 /// # Errors
 /// Like [`check`](super::check).
 pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
-    with_buffer(|out| encode_checked(object, out))
+    let len = super::count(&Style::shallow(Form::Readable).of(object)).or_else(|_| {
+        super::deep_bytes(&Style::new(Form::Readable).of(object)).map(|bytes| bytes.len())
+    })?;
+    Ok(Measurement::of(1 + len, false))
 }
 
 /// Like [`encode_checked`](super::encode_checked), for the readable encoding.
@@ -37,9 +39,10 @@ pub fn encode_checked(
     out: &mut Vec<u8>,
 ) -> Result<Measurement, RuleError> {
     let (shallow, deep) = (Style::shallow(Form::Readable), Style::new(Form::Readable));
+    let start = out.len();
     out.push(MARK);
     super::write_checked(&shallow.of(object), &deep.of(object), out)?;
-    Ok(Measurement::default())
+    Ok(Measurement::of(out.len() - start, false))
 }
 
 /// Like [`encode`](super::encode), for the readable encoding.

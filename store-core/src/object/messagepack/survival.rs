@@ -25,10 +25,10 @@ pub fn check_decoded<T: Serialize + DeserializeOwned + Send>(
     object: &T,
     decoded: Option<&T>,
 ) -> Result<(), RuleError> {
-    // If no value depends on the form, the two encodings are the same.
+    // Usually no value depends on the form, and then the two encodings are the same.
     let is_kept = |decoded| {
-        difference(object, decoded) == Some(0)
-            || measure(object).map_or(true, |measured| measured.accepts_copies)
+        measure(object).map_or(true, |measured| measured.accepts_copies)
+            || difference(object, decoded) == Some(0)
     };
     if decoded.is_some_and(is_kept) || !needs_readable(object) {
         return Ok(());

@@ -229,12 +229,12 @@ impl<O> Query<O> {
     ///   other operand are of this kind, they skip to each other's entries, and read almost no object. A page then costs about what it
     ///   would with the operands swapped. The scan just goes on if that operand has over eight times as many entries as the scan has left.
     /// - Otherwise the scan goes on until it has rejected m objects. It then sorts the m objects of that operand into its own order, unless
-    ///   it has fewer entries left. That takes memory for their keys, and each page does it again. If the objects have more than two keys
-    ///   in the scanned index, the scan goes on for proportionally longer. The ranges of a scanned *or* count their rejections together, up
-    ///   to 2m, unless the *and* is itself part of an *or*.
+    ///   it has fewer entries left. That takes memory for their keys, and each page does it again. The ranges of a scanned *or* count their
+    ///   rejections together, up to 2m, unless the *and* is itself part of an *or*.
     ///
-    /// So a query reads O(m) entries and objects, and at most about three times as many as the plain scan, also if it stops early. If no
-    /// operand has a range, the query reads the whole table.
+    /// So a query reads O(m) entries and objects, and does at most about three times the work of the plain scan, also if it stops early.
+    /// The sort computes all keys that its objects have in the scanned index. If they have more than two each, m stands for the number of
+    /// those keys. If no operand has a range, the query reads the whole table.
     ///
     /// A [filter](Query::filter) sees only objects that match the operands before it.
     ///

@@ -63,7 +63,7 @@ impl SharedSort {
         }
     }
 
-    /// Sorts once that is due. The call before only announces the sort, and returns its number of entries.
+    /// Begins or continues the sort once that is due. The first such call only announces it, and returns its number of entries.
     pub(super) fn advance<O: Object>(
         &mut self,
         table: &Table<O>,

@@ -26,7 +26,7 @@ pub(super) type Found<'f> = dyn FnMut(usize, &[u8]) + 'f;
 /// Says where the scans return an object. Returns the number of the object's keys that it has computed for that.
 pub(super) type Locate<'l, O> = dyn Fn(&O, &mut Found<'_>) -> usize + 'l;
 
-/// A sort computes at most this many keys for each object that the scans have rejected.
+/// A sort pauses once it has computed more than this many keys for each object that the scans have rejected.
 const KEYS_PER_REJECTION: usize = 2;
 
 /// A sort that is due. Finding the place of an object computes all its keys in the scanned index, so objects with many keys make it pause.

@@ -57,7 +57,7 @@ pub(crate) enum Piece<'a> {
     Slot(u32),
     /// One entry whose object does not match. The walk may leave out those that follow.
     Miss(Run<'a>),
-    /// The walk reads this many entries of another operand. If there are several, it does so in its next step.
+    /// The walk reads this many entries of another operand. If there are several, it begins to sort them in its next step.
     Detour(usize),
 }
 

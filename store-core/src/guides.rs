@@ -5,6 +5,7 @@
 //! | use this layer alone, without an async runtime | [Your own control plane in 100 lines](own_control_plane) |
 //! | follow changes | [Watching without missing a change](watching) |
 //! | release a new version of your program | [Changing a table](changing_a_table) |
+//! | store large, nested objects | [Large objects](large_objects) |
 //! | replicate your tables over several machines | `proposer_raft::three_members` |
 //! | connect another log, or feed a read replica | [Writing a proposer](writing_a_proposer) |
 //! | move from another store | coming from [SQL](from_sql), [go-memdb](from_go_memdb), [statedb](from_statedb) or [`SwarmKit`](from_swarmkit) |
@@ -68,5 +69,7 @@ guide!(from_go_memdb, "../guides/from_go_memdb.md");
 guide!(from_sql, "../guides/from_sql.md");
 #[cfg(not(doctest))]
 guide!(from_statedb, "../guides/from_statedb.md");
+#[cfg(not(doctest))]
+guide!(large_objects, "../guides/large_objects.md");
 #[cfg(not(doctest))]
 guide!(watching, "../guides/watching.md");

@@ -1,5 +1,6 @@
 //! The command `check`.
 
+use std::fs;
 use std::io::Write;
 
 use store_core::{Schema, offline};
@@ -12,6 +13,9 @@ use crate::tables::Table;
 
 const HARMLESS: &str = "No transaction is lost, because the other files replace them. Check the disk. A journal still starts, but a \
     member with a damaged log does not";
+
+/// In a smaller state, the buffers and threads of the load would distort the memory of the objects.
+const MEASURABLE_BYTES: usize = 8 << 20;
 
 pub(crate) fn run<S: Schema>(
     files: &Files<'_>,
@@ -44,11 +48,13 @@ fn describe<S: Schema>(
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
+    let before = resident_kib();
     let Source {
         state,
         origin,
         dropped,
     } = &files.read(None, &progress)?;
+    let memory = resident_kib().zip(before);
     progress.show("checking the objects");
     let (version, digest) = (state.version(), state.digest());
     let bytes: Vec<_> = tables.iter().map(|table| (table.bytes)(state)).collect();
@@ -70,6 +76,10 @@ fn describe<S: Schema>(
             writeln!(out, "cluster:   {}", proposer_raft::ClusterId::new(cluster))?;
         }
     }
+    if let Some((after, before)) = memory {
+        let memory = describe_memory(after.saturating_sub(before), bytes.iter().sum());
+        writeln!(out, "memory:    {memory}")?;
+    }
     writeln!(out, "\n{:>10} {:>13}  TABLE", "OBJECTS", "BYTES")?;
     for ((name, objects), bytes) in state.table_sizes().zip(bytes) {
         writeln!(out, "{objects:>10} {bytes:>13}  {name}")?;
@@ -77,4 +87,23 @@ fn describe<S: Schema>(
     let heading = "\nThis program does not know these stored fields, and drops them:";
     list_dropped(dropped, heading, out)?;
     checked
+}
+
+/// Returns the resident memory of this process without its code, if the system tells it as Linux does.
+fn resident_kib() -> Option<usize> {
+    let status = fs::read_to_string("/proc/self/status").ok()?;
+    let mut lines = status.lines();
+    let figure = lines.find_map(|line| line.strip_prefix("RssAnon:")?.strip_suffix("kB"));
+    figure?.trim().parse().ok()
+}
+
+/// Compares the memory that a state has taken with its encoded size.
+fn describe_memory(kib: usize, encoded: usize) -> String {
+    if encoded < MEASURABLE_BYTES {
+        let least = MEASURABLE_BYTES >> 20;
+        return format!("not measured, because the state has less than {least} MiB");
+    }
+    let (mib, tenths) = (kib.div_ceil(1 << 10), (10 * kib).div_ceil(encoded >> 10));
+    let (whole, tenth, encoded) = (tenths / 10, tenths % 10, encoded >> 20);
+    format!("{mib} MiB, which is {whole}.{tenth} times the encoded size of {encoded} MiB")
 }

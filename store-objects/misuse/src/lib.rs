@@ -14,6 +14,9 @@ mod guides {
     mod from_go_memdb {}
     #[doc = include_str!("../../../store-core/guides/from_sql.md")]
     mod from_sql {}
+
+    #[doc = include_str!("../../../store-core/guides/large_objects.md")]
+    mod large_objects {}
     #[doc = include_str!("../../../store-core/guides/from_statedb.md")]
     mod from_statedb {}
     #[doc = include_str!("../../../store-core/guides/watching.md")]

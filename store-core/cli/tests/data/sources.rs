@@ -275,3 +275,38 @@ fn after_a_power_loss_the_export_of_a_journal_is_what_a_start_reads() {
         });
     }
 }
+
+/// The other tests share this process, so the figure itself means nothing here.
+#[test]
+#[cfg(target_os = "linux")]
+fn check_compares_the_memory_of_a_large_state_with_its_encoded_size() {
+    #[derive(Debug, serde::Serialize, serde::Deserialize, store_core::Object)]
+    struct Note {
+        #[key]
+        id: u64,
+        meta: store_core::Meta,
+        text: String,
+    }
+    store_core::schema! { struct Notes { Note } }
+
+    let site = Site::new();
+    for (ids, expected) in [
+        (
+            0..1,
+            "memory:    not measured, because the state has less than 8 MiB\n",
+        ),
+        (1..18, " times the encoded size of 9 MiB\n"),
+    ] {
+        let store = site.journal::<Notes>();
+        for id in ids {
+            let note = || Note {
+                id,
+                meta: store_core::Meta::default(),
+                text: "x".repeat(1 << 19),
+            };
+            store.update(|tx| tx.create(note())).unwrap();
+        }
+        drop(store);
+        assert_has(&site.run::<Notes>("check data").unwrap(), expected);
+    }
+}

@@ -25,6 +25,6 @@ fn open_member(id: u64, dir: &str) -> Result<Store<Tables>, StartError> {
         .dir(dir)
         .take_over_from(MemberId::new(1));
     let store = Store::new(member.open()?)?;
-    store.set_quota(Some(64 << 20));
+    store.set_quota(Some(48 << 20));
     Ok(store)
 }

@@ -1,5 +1,5 @@
 //! `cargo xtask bench [NAME]...` runs the criterion benchmarks, or the named crates and programs; `cargo xtask bench cluster`,
-//! `commands`, `durable`, `references`, `transactions` and `watch` run comparisons.
+//! `commands`, `durable`, `references`, `transactions`, `watch` and `workloads` run comparisons.
 //!
 //! Runs only targets of kind `bench`. Plain `cargo bench` would also start the unit tests of every library, whose harness
 //! does not understand criterion's arguments.
@@ -68,6 +68,11 @@ pub(crate) enum ComparisonCommand {
     Transactions(Clock),
     /// Compare watches with tokio's `broadcast` and go-events, and print a table.
     Watch(Clock),
+    /// Compare queries, and durable writes of large objects and of many rows, with `SQLite` and `PostgreSQL`.
+    Workloads {
+        /// `queries`, `pods` or `orders`. The default is all three.
+        names: Vec<String>,
+    },
 }
 
 /// How a comparison of `store-bench` measures time.
@@ -95,6 +100,9 @@ impl ComparisonCommand {
             Self::References => run_store_bench("", "references")?.run(),
             Self::Transactions(clock) => compare("transactions", clock),
             Self::Watch(clock) => compare("watch", clock),
+            Self::Workloads { names } => run_store_bench("--features workloads", "workloads")?
+                .args(names)
+                .run(),
         }
     }
 }

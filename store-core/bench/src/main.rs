@@ -1,7 +1,7 @@
 //! `store-bench` compares the transactions and references of `store-core`, and the queue of its watches, with similar libraries.
 //!
-//! Start it with `cargo xtask bench transactions`, `durable`, `references` or `watch`. It starts a [worker](worker) for each system, asks
-//! the workers, and prints tables in Markdown. This file only parses and calls.
+//! Start it with `cargo xtask bench transactions`, `durable`, `references`, `watch` or `workloads`. It starts a [worker](worker) for each
+//! system, asks the workers, and prints tables in Markdown. This file only parses and calls.
 
 mod clock;
 #[cfg(feature = "durable")]
@@ -11,6 +11,8 @@ mod table;
 mod transactions;
 mod watch;
 mod worker;
+#[cfg(feature = "workloads")]
+mod workloads;
 
 use std::env;
 
@@ -35,6 +37,12 @@ fn main() -> Result<()> {
         ["transactions", system] => transactions::serve(system, clock),
         ["watch"] => watch::compare(clock),
         ["watch", system] => watch::serve(system, clock),
+        #[cfg(feature = "workloads")]
+        ["workloads", ref names @ ..] => workloads::compare(names),
+        #[cfg(feature = "workloads")]
+        ["workloads-worker", workload, system, dir] => {
+            workloads::serve(workload, system, dir.as_ref())
+        }
         _ => bail!("usage: store-bench references|transactions|watch [SYSTEM] [--processor-time]"),
     }
 }

@@ -14,9 +14,10 @@ pub(crate) fn print_columns(title: &str, systems: &[&str]) {
     println!("|---|{}", "---|".repeat(systems.len()));
 }
 
-/// Prints a row, with about three significant digits.
+/// Prints a row, with about three significant digits. NaN stands for a figure that was not measured.
 pub(crate) fn print_row(label: &str, figures: &[f64]) {
     let cell = |figure: &f64| match figure {
+        _ if figure.is_nan() => String::new(),
         ..0.1 => format!("{figure:.3}"),
         ..10.0 => format!("{figure:.2}"),
         ..100.0 => format!("{figure:.1}"),

@@ -67,7 +67,7 @@ impl Worker {
     }
 
     /// Returns the number after a label in one of its files in `/proc`.
-    #[cfg(feature = "durable")]
+    #[cfg(any(feature = "durable", feature = "workloads"))]
     pub(crate) fn figure(&self, file: &str, label: &str) -> Result<f64> {
         figure_in(&format!("/proc/{}/{file}", self.process.id()), label)
     }

@@ -1,0 +1,129 @@
+//! Measures everyday queries, and durable writes to other people's schemas, beside `SQLite` and `PostgreSQL`.
+//!
+//! The systems run one after the other, because each has work in the background.
+
+mod clients;
+mod orders;
+mod pods;
+mod postgresql;
+mod queries;
+
+use std::env;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context as _, Result, bail};
+use proposer::{Journal, JournalOptions};
+use rusqlite::Connection;
+use store_core::{Schema, Store};
+
+use self::clients::{Loaded, rate};
+use self::postgresql::Server;
+use crate::table::{print_columns, print_row};
+use crate::worker::{self, Worker, median};
+
+const ROUNDS: usize = 3;
+const WRITERS: [usize; 3] = [1, 8, 64];
+const ROWS: [&str; 5] = [
+    "transactions a second, one writer",
+    "the same, 8 writers",
+    "the same, 64 writers",
+    "memory after the load, MiB",
+    "peak memory, MiB",
+];
+const POSTGRESQL: &str = "PostgreSQL";
+
+/// Runs the named workloads, or all of them.
+pub(crate) fn compare(names: &[&str]) -> Result<()> {
+    let all = ["queries", "pods", "orders"];
+    if let Some(name) = names.iter().find(|name| !all.contains(name)) {
+        bail!("`{name}` is none of {}", all.join(", "));
+    }
+    println!("SQLite {}", rusqlite::version());
+    for name in if names.is_empty() { &all } else { names } {
+        match *name {
+            "queries" => queries::compare()?,
+            "pods" => compare_writes(name, &["checked", "exact", "split", "SQLite"])?,
+            _ => compare_writes(name, &["checked", "SQLite"])?,
+        }
+    }
+    Ok(())
+}
+
+fn compare_writes(workload: &str, systems: &[&'static str]) -> Result<()> {
+    let mut systems = systems.to_vec();
+    match postgresql::version() {
+        Ok(version) => {
+            println!("{version}");
+            systems.push(POSTGRESQL);
+        }
+        Err(error) => eprintln!("skipping {POSTGRESQL}: {error:#}"),
+    }
+    let mut columns = vec![Vec::new(); systems.len()];
+    for round in 1..=ROUNDS {
+        for (system, runs) in systems.iter().zip(&mut columns) {
+            let figures = run(workload, system);
+            let figures = figures.with_context(|| format!("failed to measure {system}"))?;
+            eprintln!("round {round} of {ROUNDS}, {system}: {figures:.0?}");
+            runs.push(figures);
+        }
+    }
+    print_columns(workload, &systems);
+    for (row, label) in ROWS.iter().enumerate() {
+        let of = |runs: &Vec<Vec<f64>>| median(runs.iter().map(|run| run[row]).collect());
+        print_row(label, &columns.iter().map(of).collect::<Vec<_>>());
+    }
+    Ok(())
+}
+
+/// Returns a figure for each of the [`ROWS`].
+fn run(workload: &str, system: &'static str) -> Result<Vec<f64>> {
+    let dir = tempfile::tempdir()?;
+    let server = (system == POSTGRESQL).then(|| Server::start(dir.path()));
+    let server = server.transpose()?;
+    let mut command = Command::new(env::current_exe()?);
+    command.args(["workloads-worker", workload, system]);
+    let mut worker = Worker::spawn(command.arg(dir.path()), system)?;
+    let loaded = worker.ask("memory", 0)?;
+    let rates = WRITERS.map(|writers| worker.ask("write", writers));
+    let mut figures = rates.into_iter().collect::<Result<Vec<_>>>()?;
+    let peak = worker.figure("status", "VmHWM:")? / 1_024.0;
+    // The worker is only a client of that server.
+    figures.extend(server.as_ref().map_or([loaded, peak], |_| [f64::NAN; 2]));
+    Ok(figures)
+}
+
+/// Loads a system, and answers requests.
+pub(crate) fn serve(workload: &str, system: &str, dir: &Path) -> Result<()> {
+    let loaded: Loaded = match (workload, system) {
+        ("pods", "checked") => pods::ours::checked(dir)?,
+        ("pods", "exact") => pods::ours::exact(dir)?,
+        ("pods", "split") => pods::ours::split(dir)?,
+        ("pods", "SQLite") => pods::sql::sqlite(dir)?,
+        ("pods", POSTGRESQL) => pods::sql::postgresql(dir)?,
+        ("orders", "checked") => orders::ours::load(dir)?,
+        ("orders", "SQLite") => orders::sql::sqlite(dir)?,
+        ("orders", POSTGRESQL) => orders::sql::postgresql(dir)?,
+        _ => bail!("`{workload}` has no system `{system}`"),
+    };
+    worker::serve(|request, writers| match request {
+        "memory" => Ok(worker::resident_bytes()? / f64::from(1 << 20)),
+        "write" => rate(&loaded, writers),
+        _ => bail!("unknown measurement `{request}`"),
+    })
+}
+
+/// Opens a store on a journal, with default options.
+fn open_store<S: Schema>(dir: &Path) -> Result<Store<S>> {
+    Ok(Store::new(Journal::open(dir, JournalOptions::default())?)?)
+}
+
+/// Opens a database that flushes each commit, and whose cache holds all of it.
+fn open_sqlite(dir: &Path) -> Result<Connection> {
+    let db = Connection::open(dir.join("db"))?;
+    db.execute_batch(
+        "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -2000000",
+    )?;
+    db.set_prepared_statement_cache_capacity(64);
+    Ok(db)
+}

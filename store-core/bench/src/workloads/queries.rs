@@ -1,0 +1,215 @@
+//! Everyday queries in memory. `SQLite` has the same indexes, has run `ANALYZE`, and returns only counts.
+
+use std::collections::BTreeMap;
+use std::hint::black_box;
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use proposer::Loopback;
+use rusqlite::Connection;
+use serde::{Deserialize, Serialize};
+use store_core::{Meta, Object, Query, Read as _, Snapshot, Store, schema};
+
+use crate::table::{print_columns, print_row};
+use crate::worker::median;
+
+const JOBS: u64 = 1_000_000;
+const RUNS: usize = 7;
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+#[index(tenant, created)]
+struct Job {
+    #[key]
+    id: u64,
+    meta: Meta,
+    tenant: String,
+    #[index]
+    worker: String,
+    #[index]
+    state: u8,
+    #[index]
+    created: u64,
+    #[index]
+    labels: BTreeMap<String, String>,
+}
+
+schema! { struct Tables { Job } }
+
+/// How a query is read.
+#[derive(Clone, Copy)]
+enum Reading {
+    Count,
+    Find,
+    /// The first page of 50.
+    Page,
+}
+
+/// There are ten workers, a tenant with half of the jobs, and 100 jobs for each app. The newest 100 jobs wait (0); the others are done (1).
+fn job(id: u64) -> Job {
+    let mixed = id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 20;
+    let env = if mixed.is_multiple_of(7) {
+        "test"
+    } else {
+        "prod"
+    };
+    let labels = [
+        ("env", env.to_owned()),
+        ("app", format!("a{}", id % (JOBS / 100))),
+        ("zone", format!("z{}", mixed % 11)),
+        ("team", format!("t{}", mixed % 13)),
+    ];
+    Job {
+        id,
+        meta: Meta::default(),
+        tenant: format!("t{}", (mixed % 200).saturating_sub(100)),
+        worker: format!("w{}", id % 10),
+        state: (id + 100 < JOBS).into(),
+        created: id,
+        labels: labels.map(|(key, value)| (key.to_owned(), value)).into(),
+    }
+}
+
+/// Returns the name of each case, its query, and the rows that SQL counts for it.
+fn cases() -> [(&'static str, Reading, Query<Job>, String); 8] {
+    use Reading::{Count, Find, Page};
+    let labels = |[first, second]: [(&str, &str); 2]| {
+        let label = |(key, value)| Job::BY_LABELS.with(key).with(value).all();
+        let sql = format!(
+            "label a JOIN label b USING (job) WHERE (a.key, a.value) = ('{}', '{}') AND (b.key, b.value) = ('{}', '{}')",
+            first.0, first.1, second.0, second.1
+        );
+        (label(first).and(label(second)), sql)
+    };
+    let (app, app_sql) = labels([("env", "prod"), ("app", "a7")]);
+    let (dense, dense_sql) = labels([("zone", "z1"), ("team", "t1")]);
+    let waiting = Job::BY_WORKER.eq("w3").and(Job::BY_STATE.eq(&0));
+    let waiting_sql = "job WHERE worker = 'w3' AND state = 0";
+    let newest = Job::BY_STATE
+        .eq(&1)
+        .and(Job::BY_CREATED.range(&(JOBS - 200)..));
+    let tenant = Job::BY_TENANT_AND_CREATED.with("t0").all();
+    let first = |rows: &str, order: &str, limit: usize| {
+        format!("(SELECT * FROM {rows} ORDER BY {order} LIMIT {limit})")
+    };
+    [
+        (
+            "count a worker's waiting jobs",
+            Count,
+            waiting.clone(),
+            waiting_sql.to_owned(),
+        ),
+        (
+            "find the first of them",
+            Find,
+            waiting.limit(1),
+            first(waiting_sql, "id", 1),
+        ),
+        (
+            "find by a common and a rare label",
+            Find,
+            app.clone(),
+            app_sql.clone(),
+        ),
+        (
+            "a page of 50 of them",
+            Page,
+            app,
+            first(&app_sql, "job", 50),
+        ),
+        (
+            "find by two labels with 80 000 jobs each",
+            Find,
+            dense,
+            dense_sql,
+        ),
+        (
+            "find the done jobs among the newest 200",
+            Find,
+            newest,
+            format!("job WHERE state = 1 AND created >= {}", JOBS - 200),
+        ),
+        (
+            "count a tenant's jobs",
+            Count,
+            tenant.clone(),
+            "job WHERE tenant = 't0'".to_owned(),
+        ),
+        (
+            "find its newest 50",
+            Find,
+            tenant.rev().limit(50),
+            first("job WHERE tenant = 't0'", "created DESC", 50),
+        ),
+    ]
+}
+
+pub(super) fn compare() -> Result<()> {
+    let (view, db) = (load_store()?, load_sqlite()?);
+    print_columns("queries, us", &["Statehouse", "SQLite"]);
+    for (name, reading, query, rows) in cases() {
+        let (found, ours) = measure(|| {
+            Ok(match reading {
+                Reading::Count => view.count(query.clone()),
+                Reading::Find => view.find(query.clone()).map(black_box).count(),
+                Reading::Page => view.page_after(query.clone(), 50, None)?.objects.len(),
+            })
+        })?;
+        let sql = format!("SELECT count(*) FROM {rows}");
+        let (expected, theirs) =
+            measure(|| Ok(db.prepare_cached(&sql)?.query_row((), |row| row.get(0))?))?;
+        ensure!(
+            found == expected,
+            "{name}: {found} objects, but SQLite has {expected}"
+        );
+        print_row(name, &[ours, theirs]);
+    }
+    Ok(())
+}
+
+/// Returns the result of a query, and the median of its times in microseconds.
+fn measure(query: impl Fn() -> Result<usize>) -> Result<(usize, f64)> {
+    let time = |_| {
+        let start = Instant::now();
+        black_box(query()?);
+        Ok(start.elapsed().as_secs_f64() * 1e6)
+    };
+    let times = (0..RUNS).map(time).collect::<Result<_>>()?;
+    Ok((query()?, median(times)))
+}
+
+fn load_store() -> Result<Snapshot<Tables>> {
+    let store = Store::<Tables>::new(Loopback::new())?;
+    for first in (0..JOBS).step_by(1_000) {
+        store
+            .update(|tx| (first..first + 1_000).try_for_each(|id| tx.create(job(id)).map(drop)))?;
+    }
+    Ok(store.view())
+}
+
+fn load_sqlite() -> Result<Connection> {
+    let db = Connection::open_in_memory()?;
+    db.execute_batch(
+        "CREATE TABLE job (id INTEGER PRIMARY KEY, tenant, worker, state, created);
+         CREATE TABLE label (job INTEGER, key, value, PRIMARY KEY (job, key)) WITHOUT ROWID;
+         BEGIN",
+    )?;
+    for job in (0..JOBS).map(job) {
+        let row = (job.id, job.tenant, job.worker, job.state, job.created);
+        db.prepare_cached("INSERT INTO job VALUES (?, ?, ?, ?, ?)")?
+            .execute(row)?;
+        for (key, value) in job.labels {
+            db.prepare_cached("INSERT INTO label VALUES (?, ?, ?)")?
+                .execute((job.id, key, value))?;
+        }
+    }
+    db.execute_batch(
+        "COMMIT;
+         CREATE INDEX by_tenant ON job (tenant, created);
+         CREATE INDEX by_worker ON job (worker);
+         CREATE INDEX by_state ON job (state);
+         CREATE INDEX by_created ON job (created);
+         CREATE INDEX by_label ON label (key, value);
+         ANALYZE",
+    )?;
+    Ok(db)
+}

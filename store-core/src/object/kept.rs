@@ -13,7 +13,7 @@ use std::ops::Range;
 use std::sync::{Arc, Weak};
 
 use crate::object::error::RuleError;
-use crate::object::measurement::Measurement;
+use crate::object::measurement::{self, Measurement};
 use crate::object::{BUFFER_BYTES_MAX, Object};
 
 /// Above this size, the cache begins again, so that it does not hold a copy of a large transaction.
@@ -149,7 +149,7 @@ pub(crate) fn encode<O: Object>(object: &Arc<O>, out: &mut Vec<u8>) {
 
 /// Returns the size of an encoded object.
 pub(crate) fn encoded_len<O: Object>(object: &Arc<O>) -> usize {
-    read(object, <[u8]>::len).unwrap_or_else(|| object.encoded_len())
+    read(object, <[u8]>::len).unwrap_or_else(|| measurement::encoded_len(object))
 }
 
 fn read<O: Object, T>(object: &Arc<O>, read: impl FnOnce(&[u8]) -> T) -> Option<T> {

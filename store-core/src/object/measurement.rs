@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::ptr;
 use std::sync::Arc;
 
-use crate::object::{Object, kept};
+use crate::object::Object;
 
 thread_local! {
     /// The address and the encoded size of the object whose change is being measured.
@@ -52,6 +52,6 @@ impl Measurement {
 pub(crate) fn encoded_len<O: Object>(object: &Arc<O>) -> usize {
     match KNOWN.get() {
         Some((address, len)) if ptr::addr_eq(address, Arc::as_ptr(object)) => len,
-        _ => kept::encoded_len(object),
+        _ => object.encoded_len(),
     }
 }

@@ -13,7 +13,7 @@ use crate::object::error::{CreateError, RuleError, Unreadable};
 use crate::object::index::IndexDef;
 use crate::object::key::KeyBuf;
 use crate::object::key_set::with_key_sets;
-use crate::object::measurement::{self, Measurement};
+use crate::object::measurement::Measurement;
 use crate::object::meta::Meta;
 use crate::object::nesting::with_stack_for;
 use crate::object::reference::{Reference, References};
@@ -219,7 +219,7 @@ impl<S: Schema> KindDef<S> {
             },
             encode: |object, out| kept::encode(typed::<S, O>(object), out),
             content_hash: |object| typed::<S, O>(object).content_hash(),
-            encoded_len: |object| measurement::encoded_len(typed::<S, O>(object)),
+            encoded_len: |object| kept::encoded_len(typed::<S, O>(object)),
             read_ahead: |object, part| read_ahead::of_object::<O>(typed::<S, O>(object), part),
             read_ahead_of_change: |tables, object, stage| {
                 tables.get::<O>().read_ahead(typed::<S, O>(object), stage);

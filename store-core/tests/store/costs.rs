@@ -170,7 +170,7 @@ fn a_replay_serializes_nothing() {
         assert_eq!(
             logs[1].replica().replay(&[Proposal { id, epoch, payload }]),
             1
-        )
+        );
     };
     assert_eq!((calls(replay), DECODED.get() - decoded), (0, 1));
 }

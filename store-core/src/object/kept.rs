@@ -61,11 +61,19 @@ pub(crate) fn is_open() -> bool {
 /// Lends the cache. It is absent meanwhile, because a program's encoder may write to another store.
 #[inline]
 fn with_kept<T>(work: impl FnOnce(&mut Kept) -> T) -> T {
+    /// Puts the cache back, also if an encoder panics. The transaction may go on after that.
+    struct Lent(Option<Box<Kept>>);
+
+    impl Drop for Lent {
+        #[inline]
+        fn drop(&mut self) {
+            let _ = KEPT.try_with(|cell| cell.set(self.0.take()));
+        }
+    }
+
     // A thread that ends has no cache any more, but the destructors of its other variables may still write.
-    let mut kept = KEPT.try_with(Cell::take).ok().flatten().unwrap_or_default();
-    let result = work(&mut kept);
-    let _ = KEPT.try_with(|cell| cell.set(Some(kept)));
-    result
+    let mut lent = Lent(KEPT.try_with(Cell::take).ok().flatten());
+    work(lent.0.get_or_insert_default())
 }
 
 impl Kept {

@@ -10,7 +10,7 @@ use std::any::Any;
 use std::cell::Cell;
 use std::marker::PhantomData;
 use std::ops::Range;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, MutexGuard, Weak};
 
 use crate::object::error::RuleError;
 use crate::object::measurement::{self, Measurement};
@@ -36,7 +36,9 @@ struct Entry {
 }
 
 /// Lets its thread keep bytes. Another thread that borrows a transaction keeps none, because nothing would empty its cache.
-pub(crate) struct Scope(PhantomData<*const ()>);
+///
+/// Like the guard of a lock, it is `Sync`, but not `Send`.
+pub(crate) struct Scope(PhantomData<MutexGuard<'static, ()>>);
 
 impl Scope {
     #[inline]

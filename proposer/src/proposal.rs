@@ -143,8 +143,8 @@ fn no_quorum(answering: usize, members: usize, missing: &[Peer]) -> String {
     let (needed, missing) = (members / 2 + 1, names(missing));
     if answering >= needed {
         return format!(
-            "{answering} of {members} members answer, but fewer than {needed} store transactions in time; check their disks and the \
-             network, or start {missing}"
+            "{answering} of {members} members answer, but fewer than {needed} store transactions in time; check their disks, the \
+             network and the leader's processor time, or start {missing}"
         );
     }
     format!(
@@ -327,7 +327,8 @@ mod tests {
         };
         assert_eq!(
             reason.to_string(),
-            "2 of 3 members answer, but fewer than 2 store transactions in time; check their disks and the network, or start c"
+            "2 of 3 members answer, but fewer than 2 store transactions in time; check their disks, the network and the leader's \
+             processor time, or start c"
         );
     }
 }

@@ -26,11 +26,18 @@ pub(crate) fn open_file(path: &Path, options: &mut OpenOptions) -> io::Result<Fi
         opened => opened.on(Operation::Open, path)?,
     };
     let found = file.metadata().on(Operation::Stat, path)?;
-    if found.is_file() && is_own(&found, path)? {
-        Ok(file)
-    } else {
-        Err(foreign())
+    if !found.is_file() {
+        return Err(foreign());
     }
+    if !is_own(&found, path)? {
+        let (owner, user) = (found.uid(), rustix::process::geteuid().as_raw());
+        let what = format!(
+            "it belongs to user {owner}, but this process runs as user {user}, so it was not opened. If the program used to run as user \
+             {owner}, do that again, or give the directory to user {user}. Otherwise choose a directory that only this user can write to"
+        );
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, what));
+    }
+    Ok(file)
 }
 
 fn is_one_of(error: &io::Error, errors: [Errno; 2]) -> bool {

@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
+use std::time::SystemTime;
 
 use crate::{Peer, Term};
 
@@ -107,6 +108,8 @@ pub struct ClusterStats {
     pub elections: u64,
     /// All members, in the order of their IDs.
     pub members: Vec<MemberStats>,
+    /// When the certificate expires with which this member opens new connections. `None` if its transport does not tell.
+    pub certificate_expiry: Option<SystemTime>,
 }
 
 /// Statistics of one member.

@@ -12,6 +12,8 @@ mod cluster;
 
 mod membership;
 
+mod log_stats;
+
 mod proposer;
 
 mod wrapped;
@@ -82,6 +84,7 @@ pub use encryption::key::Key;
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
 pub use follower::{FollowError, Follower, Received};
 pub use history::{Change, HistoryError};
+pub use log_stats::LogStats;
 pub use loopback::{Loopback, LoopbackOptions};
 pub use membership::{MemberId, RequestError};
 pub use proposal::{

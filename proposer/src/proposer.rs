@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::{
-    Change, Cluster, HistoryError, Key, Proposal, ProposalId, Quorum, Rejected, Replica,
+    Change, Cluster, HistoryError, Key, LogStats, Proposal, ProposalId, Quorum, Rejected, Replica,
     StartError, Version, Wrapped,
 };
 
@@ -106,7 +106,7 @@ pub trait Proposer<T>: Send + Sync + 'static {
 
     /// Names the proposer that this one wraps: return `Some(Wrapped::new(&self.inner))`. The default, `None`, suits a log of its own.
     ///
-    /// The defaults of the next six methods ask that proposer, and so will those of later methods. Without it, a store writes plain
+    /// The defaults of the next seven methods ask that proposer, and so will those of later methods. Without it, a store writes plain
     /// backups of an encrypted log, and answers from old state after its member was replaced. `testing::wrapper_conformance` checks this.
     fn wrapped(&self) -> Option<Wrapped<'_>> {
         None
@@ -131,6 +131,14 @@ pub trait Proposer<T>: Send + Sync + 'static {
     fn overdue_flush(&self) -> Option<Duration> {
         let inner = self.wrapped()?;
         (inner.overdue_flush)(inner.proposer)
+    }
+
+    /// Returns the size of the log, its flush times and its checkpoints, for metrics. Does not wait for the disk.
+    ///
+    /// `None` suits a log without a disk.
+    fn log_stats(&self) -> Option<LogStats> {
+        let inner = self.wrapped()?;
+        (inner.log_stats)(inner.proposer)
     }
 
     /// Returns the size above which the log refuses a payload as [too large](crate::AbortReason::TooLarge), in bytes. A
@@ -281,6 +289,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn overdue_flush(&self) -> Option<Duration> {
         self.0.overdue_flush()
+    }
+
+    fn log_stats(&self) -> Option<LogStats> {
+        self.0.log_stats()
     }
 
     fn payload_bytes_max(&self) -> Option<usize> {

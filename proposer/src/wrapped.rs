@@ -4,7 +4,7 @@ use std::any::Any;
 use std::fmt;
 use std::time::Duration;
 
-use crate::{Cluster, Key, Proposer, Quorum};
+use crate::{Cluster, Key, LogStats, Proposer, Quorum};
 
 /// The proposer inside a wrapper. See [`Proposer::wrapped`].
 pub struct Wrapped<'a> {
@@ -12,6 +12,7 @@ pub struct Wrapped<'a> {
     pub(crate) quorum: fn(&dyn Any) -> Option<&dyn Quorum>,
     pub(crate) cluster: fn(&dyn Any) -> Option<&dyn Cluster>,
     pub(crate) overdue_flush: fn(&dyn Any) -> Option<Duration>,
+    pub(crate) log_stats: fn(&dyn Any) -> Option<LogStats>,
     pub(crate) payload_bytes_max: fn(&dyn Any) -> Option<usize>,
     pub(crate) is_read_replica: fn(&dyn Any) -> bool,
     pub(crate) key: fn(&dyn Any) -> Option<Key>,
@@ -27,6 +28,7 @@ impl<'a> Wrapped<'a> {
             quorum: |any| typed::<P>(any).quorum(),
             cluster: |any| typed::<P>(any).cluster(),
             overdue_flush: |any| typed::<P>(any).overdue_flush(),
+            log_stats: |any| typed::<P>(any).log_stats(),
             payload_bytes_max: |any| typed::<P>(any).payload_bytes_max(),
             is_read_replica: |any| typed::<P>(any).is_read_replica(),
             key: |any| typed::<P>(any).key(),

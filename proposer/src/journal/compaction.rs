@@ -85,6 +85,7 @@ impl Compaction {
     pub(super) fn drop_log(&mut self, bytes_kept: u64) -> Result<(), String> {
         let kept = self.shared.drop_log(bytes_kept);
         self.kept_bytes = kept.map_err(|error| error.to_string())?;
+        lock(&self.shared.log_stats).bytes = self.log_bytes();
         Ok(())
     }
 
@@ -113,6 +114,11 @@ impl Compaction {
     /// Returns the most that the state can have grown since it was saved, in bytes.
     pub(super) const fn unsaved_bytes(&self) -> u64 {
         self.earlier_bytes + self.bytes
+    }
+
+    /// Returns the size of the records in all log files, in bytes.
+    pub(super) const fn log_bytes(&self) -> u64 {
+        self.kept_bytes + self.unsaved_bytes()
     }
 
     /// Whether the save in progress has a result, so that [`end`](Self::end) does not wait.
@@ -184,7 +190,10 @@ impl Compaction {
             let pause = self.retry.map_or(RETRY_PAUSE_MIN, |(_, pause)| pause * 2);
             self.retry = Some((Instant::now(), pause.min(RETRY_PAUSE_MAX)));
         }
-        lock(&self.shared.stats).save_error = result.as_ref().err().map(ToString::to_string);
+        let mut stats = lock(&self.shared.log_stats);
+        stats.record_checkpoint(result.as_ref().err());
+        stats.bytes = self.log_bytes();
+        drop(stats);
         for waiter in self.waiters.drain(..) {
             let result = match result {
                 Ok(position) => Ok(*position),

@@ -44,8 +44,8 @@ use crate::sync::lock;
 use crate::tail::Tail;
 use crate::threads::{self, Joinable};
 use crate::{
-    AbortReason, Change, FLUSH_OVERDUE_AFTER, HistoryError, Incarnation, LogPosition, StartError,
-    Term, Version,
+    AbortReason, Change, FLUSH_OVERDUE_AFTER, HistoryError, Incarnation, LogPosition, LogStats,
+    StartError, Term, Version,
 };
 
 pub use typed::Journal;
@@ -108,6 +108,7 @@ struct JournalState {
     calling_thread: CallingThread,
     history: History,
     stats: Mutex<JournalStats>,
+    log_stats: Mutex<LogStats>,
     clock: Arc<RunningTime>,
     /// Since when, by `clock`, the writing thread has been working on the disk. `None` while it waits for proposals or for the replica.
     writing_since: Mutex<Option<Duration>>,
@@ -149,6 +150,7 @@ impl AnyJournal {
             applying: Mutex::new(Ok(())),
             calling_thread: CallingThread::default(),
             stats: Mutex::default(),
+            log_stats: Mutex::default(),
             clock: Arc::new(RunningTime::new(Instant::now)),
             writing_since: Mutex::default(),
         };
@@ -162,12 +164,14 @@ impl AnyJournal {
 
     fn stats(&self) -> JournalStats {
         let stats = lock(&self.shared.stats).clone();
+        let save_error = lock(&self.shared.log_stats).checkpoint_error.clone();
         let failure = match &*lock(&self.shared.intake) {
             Intake::Closed(AbortReason::Failed(why)) => Some(why.clone()),
             _ => None,
         };
         let overdue_flush = self.overdue_flush();
         JournalStats {
+            save_error,
             failure,
             overdue_flush,
             ..stats
@@ -287,6 +291,7 @@ impl AnyJournal {
             disk_space: DiskSpace::new(reserve, &shared.state_dir, state_bytes),
             failure: None,
         };
+        lock(&shared.log_stats).bytes = writer.compaction.log_bytes();
         // Accept proposals before the replica learns that it leads, because it may submit one immediately.
         *lock(&shared.intake) = Intake::Open {
             term,

@@ -13,9 +13,10 @@ use crate::encryption::key::Key;
 use crate::erased::{self, PayloadType};
 use crate::journal::writer::caller;
 use crate::journal::{AnyJournal, JournalOptions, JournalStats};
+use crate::sync::lock;
 use crate::{
-    Change, HistoryError, LogPosition, Payload, Proposal, Proposer, Rejected, Replica, StartError,
-    Version,
+    Change, HistoryError, LogPosition, LogStats, Payload, Proposal, Proposer, Rejected, Replica,
+    StartError, Version,
 };
 
 /// A write-ahead log in a directory, for a single node, which is always the leader.
@@ -175,6 +176,10 @@ impl<T: Payload> Proposer<T> for Journal<T> {
 
     fn overdue_flush(&self) -> Option<Duration> {
         self.0.overdue_flush()
+    }
+
+    fn log_stats(&self) -> Option<LogStats> {
+        Some(lock(&self.0.shared.log_stats).clone())
     }
 
     fn payload_bytes_max(&self) -> Option<usize> {

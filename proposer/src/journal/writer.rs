@@ -9,6 +9,7 @@ mod full_disk;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Instant;
 use std::{io, mem};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
@@ -254,10 +255,15 @@ impl Writer {
         for (proposal, _) in group {
             self.log.append(proposal)?;
         }
+        let flushing = Instant::now();
         self.log.flush()?;
         let bytes = self.log.next_offset() - begin;
         self.compaction.bytes += bytes;
         self.disk_space.count_written(bytes);
+        let mut log_stats = lock(&self.shared.log_stats);
+        log_stats.record_flush(flushing.elapsed());
+        log_stats.bytes = self.compaction.log_bytes();
+        drop(log_stats);
         let mut stats = lock(&self.shared.stats);
         stats.flushes += 1;
         stats.entries += group.len() as u64;

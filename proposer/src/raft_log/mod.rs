@@ -417,6 +417,12 @@ impl RaftLog {
         lock(state).places.surplus(budget.log_bytes_max())
     }
 
+    /// Returns the size of the records in the log files, in bytes.
+    #[must_use]
+    pub fn file_bytes(&self) -> u64 {
+        lock(&self.core.state).places.file_bytes()
+    }
+
     /// Returns the free space of the disk at the last flush, in bytes.
     #[must_use]
     pub fn free_bytes(&self) -> u64 {

@@ -114,6 +114,11 @@ impl Places {
         self.bytes
     }
 
+    /// Returns the size of the records in the files that are still needed, in bytes.
+    pub(super) fn file_bytes(&self) -> u64 {
+        self.ends.values().map(|end| end.bytes).sum()
+    }
+
     /// Returns the last entry of the files that must go, so that the later ones take at most `bytes_max`.
     pub(super) fn surplus(&self, bytes_max: u64) -> Option<u64> {
         let mut bytes = 0;

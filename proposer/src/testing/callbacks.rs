@@ -17,6 +17,7 @@ const PROPOSALS_MAX: u64 = 4_000;
 pub(super) fn it_answers_inside_apply<P: Proposer<Blob>>(proposer: P) {
     inside_apply(proposer, "a question", |proposer, version| {
         let _ = (proposer.overdue_flush(), proposer.payload_bytes_max());
+        let _ = proposer.log_stats();
         let before = version.previous().unwrap_or_default();
         match proposer.changes_between(before, version) {
             Ok(changes) if changes.len() == 1 => Ok(()),

@@ -294,7 +294,11 @@ fn the_log_continues_if_the_state_cannot_be_saved() {
     let error = journal.compact_now().unwrap_err();
     assert_eq!(error.to_string(), "the disk is full of something else");
     assert_eq!(journal.stats().save_error, Some(error.to_string()));
+    let before = journal.log_stats().unwrap();
+    assert_eq!(before.checkpoint_error, Some(error.to_string()));
+    assert!(before.failed_checkpoints > 0 && before.last_checkpoint.is_none());
     commit(&journal, &recorder, 10..20);
+    assert!(journal.log_stats().unwrap().bytes > before.bytes);
     drop(journal);
     let (_journal, recorder) = start(dir.path(), &options()).unwrap();
     assert_eq!(recorder.payloads(), payloads(0..20));

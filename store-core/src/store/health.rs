@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proposer::{AbortReason, Proposer, Version};
+use proposer::{AbortReason, LogStats, Proposer, Version};
 
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
@@ -33,6 +33,12 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             state_bytes: shared.size.bytes_in_quota(),
             quota: pipeline.quota.map(|quota| quota.bytes),
         }
+    }
+
+    /// Returns the size of the log, its flush times and its checkpoints. `None` if the log has no disk, or does not tell.
+    #[must_use]
+    pub fn log_stats(&self) -> Option<LogStats> {
+        self.inner.proposer.log_stats()
     }
 
     /// Returns why the log has failed, if it has. Nothing commits until the store is reopened.

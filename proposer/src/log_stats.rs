@@ -1,0 +1,64 @@
+//! The health of a log on disk, in one form for a journal and for a member.
+
+use std::io;
+use std::time::{Duration, SystemTime};
+
+/// The upper bounds of the buckets of flush times, in microseconds.
+const BOUNDS: [u64; 9] = [
+    250, 1_000, 2_500, 10_000, 25_000, 100_000, 500_000, 1_000_000, 5_000_000,
+];
+
+/// Statistics of a log on disk, since its start. See [`Proposer::log_stats`](crate::Proposer::log_stats).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LogStats {
+    /// Size of the records in the log files, in bytes. Only a checkpoint lets it fall.
+    pub bytes: u64,
+    /// A histogram of the times that writes have taken to become durable: upper bounds in ascending order, each with the number of writes
+    /// above the previous bound. The last bound is `Duration::MAX`.
+    pub flushes: Vec<(Duration, u64)>,
+    /// The sum of these times.
+    pub flush_time: Duration,
+    /// When the last checkpoint was saved. `None` if there was none since the start.
+    pub last_checkpoint: Option<SystemTime>,
+    /// Number of attempts to save a checkpoint that have failed.
+    pub failed_checkpoints: u64,
+    /// Why the last attempt has failed, if it has. The log retries, and grows until it succeeds.
+    pub checkpoint_error: Option<String>,
+}
+
+impl Default for LogStats {
+    fn default() -> Self {
+        let bounds = BOUNDS.map(Duration::from_micros).into_iter();
+        Self {
+            bytes: 0,
+            flushes: bounds
+                .chain([Duration::MAX])
+                .map(|bound| (bound, 0))
+                .collect(),
+            flush_time: Duration::ZERO,
+            last_checkpoint: None,
+            failed_checkpoints: 0,
+            checkpoint_error: None,
+        }
+    }
+}
+
+impl LogStats {
+    #[doc(hidden)]
+    pub fn record_flush(&mut self, took: Duration) {
+        self.flush_time += took;
+        if let Some((_, count)) = self.flushes.iter_mut().find(|(bound, _)| took <= *bound) {
+            *count += 1;
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn record_checkpoint(&mut self, error: Option<&io::Error>) {
+        self.checkpoint_error = error.map(ToString::to_string);
+        match error {
+            Some(_) => self.failed_checkpoints += 1,
+            None => self.last_checkpoint = Some(SystemTime::now()),
+        }
+    }
+}

@@ -239,7 +239,11 @@ impl Cluster {
         let address = full_address(node, address);
         timeout(
             CONNECT_TIMEOUT,
-            transport::connect(&member.tls.current(), &address),
+            transport::connect(
+                &proposer_raft::Connector::default(),
+                &member.tls.current(),
+                &address,
+            ),
         )
         .await?
         .map(drop)

@@ -3,12 +3,10 @@
 use std::io;
 use std::os::fd::AsFd as _;
 use std::sync::Arc;
-use std::time::Duration;
 
 use control_authority::{Identity, MANAGER};
 use control_core::{NodeRefusal, RoleProblem};
-use proposer_raft::{Connection, Transport, TransportFuture};
-use rustix::net::sockopt;
+use proposer_raft::{Connection, Connector, Transport, TransportFuture};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -21,14 +19,13 @@ use super::tls::{Handover, Settings, Tls};
 
 /// Connections that may wait for the log. Each member opens a few.
 pub const WAITING_MAX: usize = 64;
-/// Interval of probes on an idle connection: a machine that loses power closes none.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Connects this member of the log to the others.
 pub struct MemberTransport {
     /// The full address of this member.
     address: String,
     tls: Tls,
+    tcp: Connector,
     accepted: Mutex<mpsc::Receiver<Handover>>,
 }
 
@@ -39,6 +36,7 @@ impl MemberTransport {
         Self {
             address: full_address(node, address),
             tls,
+            tcp: Connector::default(),
             accepted: Mutex::new(accepted),
         }
     }
@@ -62,7 +60,7 @@ where
     S: AsMut<TlsStream<TcpStream>> + AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static,
 {
     check(&tls.current(), identity(&stream).as_ref())?;
-    set_options(stream.get_ref().0)?;
+    Connector::set_options(stream.get_ref().0)?;
     let members = tls.members().ok_or(io::ErrorKind::Unsupported)?;
     let mut stream = admit(stream);
     let sent = members.try_send(Box::pin(async move {
@@ -78,10 +76,13 @@ where
 ///
 /// # Errors
 /// If it cannot be reached, or is not that manager of this cluster.
-pub(crate) async fn connect(settings: &Settings, full_address: &str) -> io::Result<Connection> {
+pub(crate) async fn connect(
+    tcp: &Connector,
+    settings: &Settings,
+    full_address: &str,
+) -> io::Result<Connection> {
     let (node, address) = parts(full_address);
-    let stream = TcpStream::connect(address).await?;
-    set_options(&stream)?;
+    let stream = tcp.connect(address).await?;
     let name = ServerName::try_from(MANAGER).map_err(io::Error::other)?;
     let connector = TlsConnector::from(Arc::clone(&settings.client));
     let stream = connector.connect(name, stream).await?;
@@ -102,13 +103,6 @@ fn check(settings: &Settings, peer: Option<&Identity>) -> io::Result<()> {
     checked.map_err(|refusal| io::Error::new(io::ErrorKind::PermissionDenied, refusal))
 }
 
-fn set_options(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
-    sockopt::set_socket_keepalive(stream, true)?;
-    sockopt::set_tcp_keepidle(stream, KEEPALIVE_INTERVAL)?;
-    Ok(sockopt::set_tcp_keepintvl(stream, KEEPALIVE_INTERVAL)?)
-}
-
 impl Transport for MemberTransport {
     fn address(&self) -> String {
         self.address.clone()
@@ -117,10 +111,13 @@ impl Transport for MemberTransport {
     fn connect<'a>(&'a self, address: &'a str) -> TransportFuture<'a, Connection> {
         Box::pin(async move {
             let settings = self.tls.current();
-            match (connect(&settings, address).await, &settings.former) {
+            match (
+                connect(&self.tcp, &settings, address).await,
+                &settings.former,
+            ) {
                 // The handshake has failed. The log brings such a member up to date, and with it its certificate.
                 (Err(error), Some(former)) if error.kind() == io::ErrorKind::InvalidData => {
-                    connect(former, address).await.map_err(|_| error)
+                    connect(&self.tcp, former, address).await.map_err(|_| error)
                 }
                 (connected, _) => connected,
             }

@@ -42,6 +42,10 @@ pub use storage::Storage;
 #[doc(hidden)]
 pub use storage::stopped::replay_stopped;
 pub use transport::certificates::Authority;
+pub use transport::identity::Identity;
 pub use transport::in_process::InProcess;
-pub use transport::tls::{Identity, Tls};
+pub use transport::renewal::IdentityFiles;
+#[doc(hidden)]
+pub use transport::tcp::Connector;
+pub use transport::tls::Tls;
 pub use transport::{Connection, Transport, TransportFuture};

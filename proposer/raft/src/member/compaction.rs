@@ -26,6 +26,8 @@ pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Opti
         if !unused.is_empty() {
             let _panic = blocking(move || drop(unused)).await;
         }
+        let log_bytes = disk.as_ref().map_or(0, |log| log.file_bytes());
+        member.shared.log_stats().bytes = log_bytes;
         let metrics = member.metrics();
         let [purged, saved, applied] = [metrics.purged, metrics.snapshot, metrics.last_applied]
             .map(|entry| entry.map(|entry| entry.index));

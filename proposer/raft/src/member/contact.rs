@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::future::pending;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ const REPORT_EVERY: Duration = Duration::from_millis(25);
 /// Interval at which to save what the members have stored.
 const SAVE_EVERY: Duration = Duration::from_millis(200);
 /// Interval at which to repeat a warning.
-const WARN_EVERY: Duration = Duration::from_mins(1);
+pub(super) const WARN_EVERY: Duration = Duration::from_mins(1);
 /// Minimum time between two warnings about slow flushes. Each names the slowest one since the last warning.
 const WARN_OF_SLOW_DISK_EVERY: Duration = Duration::from_secs(5);
 
@@ -120,33 +121,34 @@ async fn save(stored: Arc<Stored>) {
 async fn exchange(member: Arc<Member>, peer: u64, address: String, news: Arc<Notify>) {
     let (peers, interval) = (&member.shared.peers, member.shared.options.election_timeout);
     let link = member.links.get(peer, &address, Lane::Reports);
-    // The last warning, and its time.
-    let mut warned: Option<(String, Instant)> = None;
-    let mut has_failed = false;
+    // The kind of error in the last warning, and its time. The text of an error may change with each attempt.
+    let mut warned: Option<(io::ErrorKind, Instant)> = None;
+    let mut failing_since = None;
     loop {
         member.links.keep_open(peer, &address);
         let result = link.lock().await.exchange_reports().await;
         let contact = peers.contact(peer);
         let address = contact.listed.as_ref().unwrap_or(&address);
-        match &result {
-            Ok(()) if warned.take().is_some() => {
-                tracing::info!("the member at {address} answers again");
-            }
-            // The first error usually only says that a connection has closed.
-            Err(error) if has_failed => {
-                let error = error.to_string();
-                if warned
-                    .as_ref()
-                    .is_none_or(|(last, at)| *last != error || at.elapsed() > WARN_EVERY)
-                {
-                    tracing::warn!("cannot reach the member at {address}: {error}");
-                    warned = Some((error, Instant::now()));
+        match (result, failing_since) {
+            (Ok(()), None) => {}
+            (Ok(()), Some(since)) => {
+                failing_since = None;
+                peers.note_reconnected(peer, since);
+                if warned.take().is_some() {
+                    tracing::info!("the member at {address} answers again");
                 }
             }
-            _ => {}
+            // The first error usually only says that a connection has closed.
+            (Err(_), None) => failing_since = Some(Instant::now()),
+            (Err(error), Some(_)) => {
+                if warned.is_none_or(|(last, at)| last != error.kind() || at.elapsed() > WARN_EVERY)
+                {
+                    tracing::warn!("cannot reach the member at {address}: {error}");
+                    warned = Some((error.kind(), Instant::now()));
+                }
+            }
         }
-        has_failed = result.is_err();
-        if has_failed || contact.is_outdated {
+        if failing_since.is_some() || contact.is_outdated {
             sleep(interval).await;
         } else {
             sleep(REPORT_EVERY).await;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
-use std::net::ToSocketAddrs as _;
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
@@ -18,7 +18,9 @@ use crate::raft::Raft;
 use crate::storage::Storage;
 use crate::storage::first_state::BackupFile;
 use crate::transport::Transport;
-use crate::transport::tls::{Identity, Tls};
+use crate::transport::identity::Identity;
+use crate::transport::renewal::{IdentityFiles, Renewal};
+use crate::transport::tls::Tls;
 
 /// Builds a member. The same three calls bootstrap a cluster, restart a member, and start a new one.
 ///
@@ -38,6 +40,7 @@ use crate::transport::tls::{Identity, Tls};
 /// | start a new cluster from a backup | also [`backup`](Self::backup) |
 /// | encrypt the directory | also [`key`](Self::key) |
 /// | run in a container or behind NAT | also [`listen`](Self::listen) |
+/// | use certificates that another program renews | also [`identity_files`](Self::identity_files) |
 /// | grow a cluster whose members are not known in advance | [`bootstrap`](Self::bootstrap) on the first member and [`join`](Self::join) on the others, in place of `open` |
 /// | go on after a majority is lost for good | also [`force_new_cluster_from`](Self::force_new_cluster_from) |
 #[must_use = "call `open` to get the member"]
@@ -62,6 +65,7 @@ pub(crate) struct Settings {
     /// The member that continues alone, and the cluster that it ends.
     force: Option<(MemberId, ClusterId)>,
     listen: Option<String>,
+    identity_files: Option<IdentityFiles>,
 }
 
 /// The addresses of members by their IDs.
@@ -85,6 +89,7 @@ impl<T: Payload> Raft<T> {
                 founder: None,
                 force: None,
                 listen: None,
+                identity_files: None,
             },
             payload: PhantomData,
         }
@@ -224,6 +229,19 @@ impl<T: Payload> RaftBuilder<T> {
     /// listed one. A member in a container or behind NAT needs this, for example with `0.0.0.0:7100`.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.settings.listen = Some(address.into());
+        self
+    }
+
+    /// Takes the certificates from these files, instead of those in the [directory](Self::dir). Use it for a Secret of Kubernetes, or
+    /// whenever another program renews them. The member only reads the files.
+    ///
+    /// - The member reads them again each second, and new connections use their content. Open connections stay.
+    /// - A content is usable if the key belongs to the certificate, and the certificate is valid now, is signed by the authority, and
+    ///   contains the [name](IdentityFiles::name). Any other content fails the start. Later, the member logs a warning, and keeps the
+    ///   last usable content.
+    /// - The member accepts only callers whose certificate contains that name. So the authority may also sign for other programs.
+    pub fn identity_files(mut self, files: IdentityFiles) -> Self {
+        self.settings.identity_files = Some(files);
         self
     }
 
@@ -442,6 +460,11 @@ impl Settings {
                 "`listen` does not apply to `transport`; use `Tls::bind`",
             ));
         }
+        if self.identity_files.is_some() && self.transport.is_some() {
+            return Err(invalid(
+                "`identity_files` does not apply to `transport`; leave one out",
+            ));
+        }
         if let Some(address) = &self.listen {
             check_port(address).map_err(|what| invalid(&format!("`listen`: {what}")))?;
         }
@@ -466,16 +489,55 @@ impl Settings {
                 list.values()
                     .try_for_each(|address| check_port(address))
                     .map_err(invalid_list)?;
-                let identity = Identity::read(dir).map_err(|source| StartError::Io {
-                    path: dir.display().to_string(),
-                    source,
-                })?;
-                let storage = open_storage(dir)?;
+                let unusable = |path: &Path| {
+                    let path = path.display().to_string();
+                    |source| StartError::Io { path, source }
+                };
                 let own = &list[&self.id.get()];
-                let transport = listen(self.listen.as_ref().unwrap_or(own), own, &identity)?;
+                let advertised = Some(own.clone());
+                let (storage, transport) = if let Some(files) = &self.identity_files {
+                    let first = Renewal::begin(files).map_err(unusable(&files.certificate))?;
+                    (
+                        open_storage(dir)?,
+                        self.bind(own, |local| Tls::bind_renewed(local, advertised, first))?,
+                    )
+                } else {
+                    let identity = Identity::read(dir).map_err(unusable(dir))?;
+                    (
+                        open_storage(dir)?,
+                        self.bind(own, |local| Tls::bind(local, advertised, &identity))?,
+                    )
+                };
                 Ok((Arc::new(transport), storage))
             }
         }
+    }
+
+    /// Opens the port of the member whose listed address is `own`.
+    fn bind(
+        &self,
+        own: &str,
+        bind: impl FnOnce(SocketAddr) -> io::Result<Tls>,
+    ) -> Result<Tls, StartError> {
+        let address = self.listen.as_deref().unwrap_or(own);
+        let advise = |error: io::Error| {
+            let what =
+                format!("{error}; give `listen` an address of this machine, such as 0.0.0.0:PORT");
+            io::Error::new(error.kind(), what)
+        };
+        let local = address
+            .to_socket_addrs()
+            .and_then(|mut all| Ok(all.next().ok_or(io::ErrorKind::AddrNotAvailable)?));
+        let transport = local.map_err(advise).and_then(|local| {
+            bind(local).map_err(|error| match error.kind() {
+                io::ErrorKind::AddrNotAvailable => advise(error),
+                _ => error,
+            })
+        });
+        transport.map_err(|source| StartError::Io {
+            path: format!("TLS at {address}"),
+            source,
+        })
     }
 
     /// Returns where the storage of a member's directory is.
@@ -511,23 +573,6 @@ fn check_port(address: &str) -> Result<(), String> {
         Some(Ok(1..)) => Ok(()),
         _ => Err(format!("`{address}` is not an address; write HOST:PORT")),
     }
-}
-
-fn listen(address: &str, listed: &str, identity: &Identity) -> Result<Tls, StartError> {
-    let transport = address.to_socket_addrs().and_then(|mut local| {
-        let local = local.next().ok_or(io::ErrorKind::AddrNotAvailable)?;
-        Tls::bind(local, Some(listed.to_owned()), identity)
-    });
-    transport.map_err(|source| StartError::Io {
-        path: format!("TLS at {address}"),
-        source: match source.kind() {
-            kind @ io::ErrorKind::AddrNotAvailable => io::Error::new(
-                kind,
-                format!("{source}; give `listen` an address of this machine"),
-            ),
-            _ => source,
-        },
-    })
 }
 
 fn no_journal(path: String) -> StartError {

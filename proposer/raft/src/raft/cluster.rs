@@ -64,6 +64,9 @@ impl<T: Payload> Cluster for Raft<T> {
         stats.id = self.shared.id;
         stats.term = self.term();
         stats.elections = lock(&self.shared.elections).count;
+        stats.certificate_expiry = self
+            .ask(|member| member.dialer.transport.certificate_expiry())
+            .flatten();
         // Members pass these positions on, so followers know the lag, too.
         let stored = self.shared.peers.stored.positions();
         let newest = stored.values().map(|entry| entry.index).max().unwrap_or(0);

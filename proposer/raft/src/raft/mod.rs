@@ -16,8 +16,8 @@ use proposer::erased::{self, PayloadType};
 use proposer::log::{Vault, system_error};
 use proposer::threads::{self, Joinable};
 use proposer::{
-    AbortReason, Change, Cluster, HistoryError, Key, MemberId, Payload, Proposal, ProposalId,
-    Proposer, Quorum, Rejected, Replica, RequestError, StartError, Term, Version,
+    AbortReason, Change, Cluster, HistoryError, Key, LogStats, MemberId, Payload, Proposal,
+    ProposalId, Proposer, Quorum, Rejected, Replica, RequestError, StartError, Term, Version,
 };
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::unbounded_channel;
@@ -503,6 +503,11 @@ impl<T: Payload> Proposer<T> for Raft<T> {
 
     fn overdue_flush(&self) -> Option<Duration> {
         self.shared.peers.flushes.overdue()
+    }
+
+    fn log_stats(&self) -> Option<LogStats> {
+        // Only a storage on disk has a vault.
+        self.vault.as_ref().map(|_| self.shared.log_stats().clone())
     }
 
     fn payload_bytes_max(&self) -> Option<usize> {

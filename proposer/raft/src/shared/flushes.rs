@@ -11,8 +11,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use proposer::FLUSH_OVERDUE_AFTER;
 use proposer::log::RunningTime;
+use proposer::{FLUSH_OVERDUE_AFTER, LogStats};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;
@@ -27,6 +27,8 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(10);
 
 pub(crate) struct Flushes {
     pub(crate) clock: Arc<RunningTime>,
+    /// The flush times are recorded here, and the other statistics by the tasks that save the state and purge the log.
+    pub(crate) log_stats: Mutex<LogStats>,
     state: Mutex<State>,
     ended: Notify,
 }
@@ -49,13 +51,19 @@ impl State {
     }
 }
 
-/// One write, with the size of its largest entry. Drop it when the write has ended.
-pub(crate) struct Flush(Arc<Flushes>, usize);
+/// One write. Drop it when the write has ended.
+pub(crate) struct Flush {
+    flushes: Arc<Flushes>,
+    /// The size of its largest entry.
+    bytes: usize,
+    began: Instant,
+}
 
 impl Default for Flushes {
     fn default() -> Self {
         Self {
             clock: Arc::new(RunningTime::new(|| Instant::now().into_std())),
+            log_stats: Mutex::default(),
             state: Mutex::default(),
             ended: Notify::new(),
         }
@@ -70,7 +78,11 @@ impl Flushes {
         }
         state.waiting += 1;
         state.large.extend(is_large(bytes).then_some(bytes));
-        Flush(Arc::clone(self), bytes)
+        Flush {
+            flushes: Arc::clone(self),
+            bytes,
+            began: Instant::now(),
+        }
     }
 
     /// Returns a future that is ready once any write has ended after this call.
@@ -119,18 +131,19 @@ impl Flushes {
 
 impl Drop for Flush {
     fn drop(&mut self) {
-        let mut state = lock(&self.0.state);
-        let now = self.0.clock.elapsed();
+        let mut state = lock(&self.flushes.state);
+        let now = self.flushes.clock.elapsed();
         let took = now.saturating_sub(state.since);
         if took >= SLOW_AFTER + state.patience() {
             state.slowest = state.slowest.max(took);
         }
-        if let Some(at) = state.large.iter().position(|bytes| *bytes == self.1) {
+        if let Some(at) = state.large.iter().position(|bytes| *bytes == self.bytes) {
             state.large.swap_remove(at);
         }
         (state.waiting, state.since) = (state.waiting - 1, now);
         drop(state);
-        self.0.ended.notify_waiters();
+        lock(&self.flushes.log_stats).record_flush(self.began.elapsed());
+        self.flushes.ended.notify_waiters();
     }
 }
 

@@ -12,10 +12,10 @@ pub(crate) mod stored_positions;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use proposer::erased::{PayloadType, Proposal, Rejected};
-use proposer::{AbortReason, Confirmation, LogPosition, Quorum, Tail, Term};
+use proposer::{AbortReason, Confirmation, LogPosition, LogStats, Quorum, Tail, Term};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -198,6 +198,10 @@ impl MemberState {
     pub(crate) fn leading_term(&self) -> Option<Term> {
         let leads = *self.reported.borrow() == Leadership::Leads;
         lock(&self.intake).term().ok().filter(|_| leads)
+    }
+
+    pub(crate) fn log_stats(&self) -> MutexGuard<'_, LogStats> {
+        lock(&self.peers.flushes.log_stats)
     }
 
     /// Returns an empty history that begins after `position`.

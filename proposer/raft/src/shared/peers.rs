@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use proposer::Peer;
 use proposer::log::ADVICE;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::base::codec::{Decoder, Encode};
@@ -32,6 +33,8 @@ pub(crate) struct Peers {
     pub(crate) flushes: Arc<Flushes>,
     pub(crate) stored: Arc<Stored>,
     state: Mutex<State>,
+    /// Notified when a [`Contact::broken_at`] is set.
+    reconnected: Notify,
 }
 
 #[derive(Default)]
@@ -53,6 +56,8 @@ pub(crate) struct Contact {
     silent_at: Option<Instant>,
     /// Whether an attempt to connect has failed since it was last heard.
     pub(crate) is_unreachable: bool,
+    /// When the connection for its reports last failed, if a new one has worked since.
+    broken_at: Option<Instant>,
     pub(crate) is_disk_full: bool,
     is_flush_overdue: bool,
     /// Whether it writes the same formats as this member.
@@ -84,6 +89,7 @@ impl Peers {
             flushes: Arc::default(),
             stored,
             state: Mutex::default(),
+            reconnected: Notify::new(),
         }
     }
 
@@ -146,6 +152,29 @@ impl Peers {
     pub(crate) fn note_unreachable(&self, peer: u64) {
         if let Some(contact) = lock(&self.state).contacts.get_mut(&peer) {
             contact.is_unreachable = true;
+        }
+    }
+
+    /// Records that a member answers again, after the connection for its reports has failed at `broken_at`.
+    ///
+    /// The member may have vanished without a reset. Its other connections are then dead, too, and an idle one would show that only by
+    /// delaying its next request.
+    pub(crate) fn note_reconnected(&self, peer: u64, broken_at: Instant) {
+        if let Some(contact) = lock(&self.state).contacts.get_mut(&peer) {
+            contact.broken_at = Some(broken_at);
+        }
+        self.reconnected.notify_waiters();
+    }
+
+    /// Waits until an idle connection that was last heard at `heard` is to be [replaced](Self::note_reconnected).
+    pub(crate) async fn doubt(&self, peer: u64, heard: Instant) {
+        let is_older = |contact: &Contact| Some(heard) < contact.broken_at;
+        loop {
+            let reconnected = self.reconnected.notified();
+            if lock(&self.state).contacts.get(&peer).is_some_and(is_older) {
+                return;
+            }
+            reconnected.await;
         }
     }
 

@@ -250,6 +250,7 @@ impl RaftStateMachine<Types> for StateMachine {
         let restored = blocking(move || restore(&driver, state.as_ref(), &about));
         restored.await?.map_err(io::Error::other)?;
         with_descriptors(move || states.keep(snapshot).map(drop)).await?;
+        self.driver.shared.log_stats().record_checkpoint(None);
         self.growth.begin_save();
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
@@ -291,7 +292,12 @@ impl RaftSnapshotBuilder<Types> for Saver {
                 let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
                 states.save(last_index, &description, save)
             };
-            match blocking(work).await? {
+            let saved = blocking(work).await?;
+            self.driver
+                .shared
+                .log_stats()
+                .record_checkpoint(saved.as_ref().err());
+            match saved {
                 Ok(snapshot) => break snapshot,
                 // An error would stop the member. But it has its log, and a full disk may have room later.
                 Err(error) => {

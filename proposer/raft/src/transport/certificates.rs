@@ -12,7 +12,7 @@ use tempfile::NamedTempFile;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 
-use crate::transport::tls::Identity;
+use crate::transport::identity::Identity;
 
 /// The name in the certificates of all members. It is no host name, so members can move.
 const NAME: &str = "member";

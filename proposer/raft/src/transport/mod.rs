@@ -1,13 +1,17 @@
 //! How members reach each other. The protocol above needs only ordered streams of bytes.
 
 pub(crate) mod certificates;
+pub(crate) mod identity;
 pub(crate) mod in_process;
+pub(crate) mod renewal;
+pub(crate) mod tcp;
 pub(crate) mod tls;
 
 use std::fmt;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
+use std::time::SystemTime;
 
 use tokio::io::{AsyncRead, AsyncWrite, empty, join, sink, split};
 
@@ -36,6 +40,11 @@ pub trait Transport: Send + Sync + 'static {
     /// Waits for a connection from another member. Returns a future that completes its handshake, so that a slow one delays no
     /// others.
     fn accept(&self) -> TransportFuture<'_, TransportFuture<'static, Connection>>;
+
+    /// Returns when the certificate for new connections expires, for a metric and a warning. Must not block. The default is `None`.
+    fn certificate_expiry(&self) -> Option<SystemTime> {
+        None
+    }
 }
 
 /// An ordered stream of bytes to and from another member.

@@ -3,38 +3,19 @@
 use std::fmt;
 use std::io;
 use std::net::{SocketAddr, TcpListener as StdListener};
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::SystemTime;
 
-use rustix::net::sockopt;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::OnceCell;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::server::WebPkiClientVerifier;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
+use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+use crate::base::sync::lock;
+use crate::transport::identity::{Identity, Settings, check_name, invalid};
+use crate::transport::renewal::{Current, Renewal};
+use crate::transport::tcp::Connector;
 use crate::transport::{Connection, Transport, TransportFuture};
-
-/// Interval of probes on an idle connection. After nine without an answer, which is the usual limit, it is closed.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The certificates of a member, as PEM text.
-///
-/// Both ends of a connection present one. So every certificate signed by the authority gives access to the cluster. Use an authority
-/// that signs nothing else.
-#[derive(Clone)]
-pub struct Identity {
-    /// The member's certificate, followed by intermediate ones. It must be valid for the server and for the client side.
-    pub certificate: Vec<u8>,
-    /// Its private key.
-    pub key: Vec<u8>,
-    /// The certificates of the authority that signs those of all members.
-    pub authority: Vec<u8>,
-    /// The name that the certificates of all members contain. If `None`, each contains the host of its member's address.
-    pub name: Option<String>,
-}
 
 /// Connects members over TCP with TLS.
 pub struct Tls {
@@ -42,9 +23,17 @@ pub struct Tls {
     listener: StdListener,
     /// The listener once a runtime uses it.
     accepting: OnceCell<TcpListener>,
-    acceptor: TlsAcceptor,
-    connector: TlsConnector,
-    name: Option<String>,
+    tcp: Connector,
+    settings: Current,
+    names: Names,
+}
+
+/// The names that the certificates of other members must contain.
+enum Names {
+    /// A member that is called has this name, or else the host of its address. Any caller is accepted.
+    OfCalled(Option<String>),
+    /// Both ends of a connection have this name.
+    OfBoth(ServerName<'static>),
 }
 
 impl Tls {
@@ -57,7 +46,32 @@ impl Tls {
         advertised: Option<String>,
         identity: &Identity,
     ) -> io::Result<Self> {
-        let (client, server) = configure(identity)?;
+        let names = Names::OfCalled(identity.name.clone());
+        Self::listen(local, advertised, Settings::of(identity)?, names)
+    }
+
+    /// Like [`bind`](Self::bind), with certificates that are renewed in their files.
+    pub(crate) fn bind_renewed(
+        local: SocketAddr,
+        advertised: Option<String>,
+        (renewal, settings): (Renewal, Settings),
+    ) -> io::Result<Self> {
+        let tls = Self::listen(
+            local,
+            advertised,
+            settings,
+            Names::OfBoth(renewal.name.clone()),
+        )?;
+        renewal.follow(&tls.settings)?;
+        Ok(tls)
+    }
+
+    fn listen(
+        local: SocketAddr,
+        advertised: Option<String>,
+        settings: Settings,
+        names: Names,
+    ) -> io::Result<Self> {
         let listener = StdListener::bind(local)?;
         listener.set_nonblocking(true)?;
         let address = match advertised {
@@ -68,64 +82,22 @@ impl Tls {
             address,
             listener,
             accepting: OnceCell::new(),
-            acceptor: TlsAcceptor::from(Arc::new(server)),
-            connector: TlsConnector::from(Arc::new(client)),
-            name: identity.name.clone(),
+            tcp: Connector::default(),
+            settings: Arc::new(Mutex::new(Arc::new(settings))),
+            names,
         })
     }
 
     fn name_of(&self, address: &str) -> io::Result<ServerName<'static>> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']');
-        let name = self.name.as_deref().unwrap_or(host);
-        ServerName::try_from(name.to_owned()).map_err(invalid)
+        match &self.names {
+            Names::OfBoth(name) => Ok(name.clone()),
+            Names::OfCalled(name) => {
+                ServerName::try_from(name.as_deref().unwrap_or(host).to_owned()).map_err(invalid)
+            }
+        }
     }
-}
-
-#[expect(
-    deprecated,
-    reason = "the provider with post-quantum algorithms needs a C compiler and cmake"
-)]
-fn configure(identity: &Identity) -> io::Result<(ClientConfig, ServerConfig)> {
-    let certificates = |pem: &[u8]| -> io::Result<Vec<_>> {
-        let certificates = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-        certificates.map_err(invalid)
-    };
-    let own = certificates(&identity.certificate)?;
-    let key = PrivateKeyDer::from_pem_slice(&identity.key).map_err(invalid)?;
-    let mut authority = RootCertStore::empty();
-    for certificate in certificates(&identity.authority)? {
-        authority.add(certificate).map_err(invalid)?;
-    }
-    let authority = Arc::new(authority);
-    let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
-    let verifier =
-        WebPkiClientVerifier::builder_with_provider(Arc::clone(&authority), Arc::clone(&provider));
-    let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()
-        .map_err(invalid)?
-        .with_client_cert_verifier(verifier.build().map_err(invalid)?)
-        .with_single_cert(own.clone(), key.clone_key())
-        .map_err(invalid)?;
-    let client = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(invalid)?
-        .with_root_certificates(authority)
-        .with_client_auth_cert(own, key)
-        .map_err(invalid)?;
-    Ok((client, server))
-}
-
-fn set_options(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
-    // A machine that loses power closes no connection.
-    sockopt::set_socket_keepalive(stream, true)?;
-    sockopt::set_tcp_keepidle(stream, KEEPALIVE_INTERVAL)?;
-    Ok(sockopt::set_tcp_keepintvl(stream, KEEPALIVE_INTERVAL)?)
-}
-
-fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, error)
 }
 
 impl Transport for Tls {
@@ -136,9 +108,9 @@ impl Transport for Tls {
     fn connect<'a>(&'a self, address: &'a str) -> TransportFuture<'a, Connection> {
         Box::pin(async move {
             let name = self.name_of(address)?;
-            let stream = TcpStream::connect(address).await?;
-            set_options(&stream)?;
-            Ok(Connection::new(self.connector.connect(name, stream).await?))
+            let stream = self.tcp.connect(address).await?;
+            let connector = TlsConnector::from(Arc::clone(&lock(&self.settings).client));
+            Ok(Connection::new(connector.connect(name, stream).await?))
         })
     }
 
@@ -147,12 +119,25 @@ impl Transport for Tls {
             let listen = || async { TcpListener::from_std(self.listener.try_clone()?) };
             let listener = self.accepting.get_or_try_init(listen).await?;
             let (stream, _) = listener.accept().await?;
-            set_options(&stream)?;
-            let acceptor = self.acceptor.clone();
-            let handshake: TransportFuture<'static, _> =
-                Box::pin(async move { Ok(Connection::new(acceptor.accept(stream).await?)) });
+            Connector::set_options(&stream)?;
+            let acceptor = TlsAcceptor::from(Arc::clone(&lock(&self.settings).server));
+            let name = match &self.names {
+                Names::OfBoth(name) => Some(name.clone()),
+                Names::OfCalled(_) => None,
+            };
+            let handshake: TransportFuture<'static, _> = Box::pin(async move {
+                let stream = acceptor.accept(stream).await?;
+                if let Some(name) = name {
+                    check_name(stream.get_ref().1.peer_certificates(), &name)?;
+                }
+                Ok(Connection::new(stream))
+            });
             Ok(handshake)
         })
+    }
+
+    fn certificate_expiry(&self) -> Option<SystemTime> {
+        lock(&self.settings).expiry
     }
 }
 
@@ -164,11 +149,63 @@ impl fmt::Debug for Tls {
     }
 }
 
-/// Shows no key.
-impl fmt::Debug for Identity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Identity")
-            .field("name", &self.name)
-            .finish_non_exhaustive()
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+
+    use super::*;
+    use crate::transport::renewal::IdentityFiles;
+
+    /// Each program of a company could join a cluster whose certificates came from the company's issuer.
+    #[tokio::test]
+    async fn only_a_member_with_files_checks_the_name_of_a_caller() {
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let [member, stranger] = ["member", "stranger"].map(|name| {
+            let (params, key) = (
+                CertificateParams::new([name.to_owned()]).unwrap(),
+                KeyPair::generate().unwrap(),
+            );
+            Identity {
+                certificate: params.signed_by(&key, &issuer).unwrap().pem().into(),
+                key: key.serialize_pem().into(),
+                authority: issuer.pem().into(),
+                name: Some("member".to_owned()),
+            }
+        });
+        let dir = tempfile::tempdir().unwrap();
+        let [certificate, key, authority] = [
+            ("1", &member.certificate),
+            ("2", &member.key),
+            ("3", &member.authority),
+        ]
+        .map(|(name, content)| {
+            fs::write(dir.path().join(name), content).unwrap();
+            dir.path().join(name)
+        });
+        let files = IdentityFiles {
+            certificate,
+            key,
+            authority,
+            name: "member".to_owned(),
+        };
+
+        let local = SocketAddr::from(([127, 0, 0, 1], 0));
+        let checking = Tls::bind_renewed(local, None, Renewal::begin(&files).unwrap()).unwrap();
+        let trusting = Tls::bind(local, None, &member).unwrap();
+        for (called, caller, is_admitted) in [
+            (&checking, &member, true),
+            (&checking, &stranger, false),
+            (&trusting, &stranger, true),
+        ] {
+            let (caller, address) = (Tls::bind(local, None, caller).unwrap(), called.address());
+            let (_connection, accepted) = tokio::join!(caller.connect(&address), async {
+                called.accept().await?.await
+            });
+            assert_eq!(accepted.is_ok(), is_admitted, "{accepted:?}");
+        }
     }
 }

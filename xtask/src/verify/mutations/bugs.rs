@@ -255,6 +255,12 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         self.log.append(encoded, on_durable)",
     },
     Edit {
+        what: "the idle connections to a member that has vanished stay",
+        file: "proposer/raft/src/member/contact.rs",
+        original: "peers.note_reconnected(peer, since);",
+        replacement: "if !BUG { peers.note_reconnected(peer, since); }",
+    },
+    Edit {
         what: "each vote opens a connection of its own",
         file: "proposer/raft/src/member/protocol/client.rs",
         original: "let request = Frame::new(kind, |out| encode_vote_request(request, out));",

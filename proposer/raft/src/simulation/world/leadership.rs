@@ -6,7 +6,8 @@
 //! - a member that is cut off from the leader knows no leader;
 //! - a restart does not shorten a lease, and no two members report at once that they lead;
 //! - an election with a single candidate takes one term, however slow the disks of its voters are;
-//! - a member acknowledges a saved state only after it has stored it.
+//! - a member acknowledges a saved state only after it has stored it;
+//! - once a vanished member answers again, no request waits for one of its dead connections.
 
 mod elections;
 mod reads;
@@ -171,6 +172,16 @@ fn a_cluster_survives_a_needless_state() {
 }
 
 #[test]
+fn a_cluster_survives_dead_connections() {
+    check(
+        "dead_connections",
+        &[3, 5],
+        Timeouts::Equal,
+        World::lose_connections_silently,
+    );
+}
+
+#[test]
 fn a_cluster_survives_idleness_without_logging() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let _logging = tracing::subscriber::set_default(
@@ -191,6 +202,62 @@ fn a_cluster_survives_idleness_without_logging() {
             let before = logged().len();
             sleep(STALL_MAX * 2).await;
             assert_eq!(logged()[before..].lines().next(), None);
+        },
+    );
+}
+
+/// With `openraft=off`, no line told of a new leader, of an added member, or of what a member waits for.
+#[test]
+fn a_cluster_survives_elections_and_logs_them() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    // With a single subscriber, `tracing` disables a line for all threads if a thread without a subscriber reaches it first.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
+    let log = tracing_subscriber::fmt().with_env_filter("info,openraft=off");
+    let _logging =
+        tracing::subscriber::set_default(log.with_writer(file.reopen().unwrap()).finish());
+    let logged = || std::fs::read_to_string(&file).unwrap();
+    check(
+        "elections_and_logs_them",
+        &[3],
+        Timeouts::Equal,
+        async |world: &mut World| {
+            let old = world.settle().await;
+            let (own, others) = world.places(&old);
+            let members = old
+                .member
+                .status()
+                .into_iter()
+                .map(|it| format!("{} at {}", it.id, it.address));
+            let members = format!(
+                "the members are {}\n",
+                members.collect::<Vec<_>>().join(", ")
+            );
+            let before = logged().len();
+            for other in others {
+                let (one, other) = (world.nodes[own].address(), world.nodes[other].address());
+                world.links.cut(&one, &other);
+                world.links.cut(&other, &one);
+            }
+            sleep(STALL_MAX * 4).await;
+            let new = world.leader().await;
+            let (id, term) = (new.member.shared.id, new.member.metrics().current_term);
+            let leads = format!(
+                "member {id} at {} leads in term {term}\n",
+                new.member.dialer.transport.address()
+            );
+            let waits = format!(
+                "member {} waits for a leader; it is in contact with 1 of 3 voters",
+                old.member.shared.id
+            );
+            let (all, count) = (logged(), |text: &str, line: &str| {
+                text.matches(line).count()
+            });
+            assert!(count(&all, &members) >= 3, "{all}");
+            assert_eq!(
+                [count(&all[before..], &leads), count(&all[before..], &waits)],
+                [2, 1],
+                "{all}"
+            );
         },
     );
 }
@@ -249,6 +316,47 @@ impl World {
         };
         self.keeping_roles("a flush is overdue for a moment", flush)
             .await;
+    }
+
+    /// All connections of a follower die without a reset, as if it had vanished and returned. Most of them are idle until a handover.
+    async fn lose_connections_silently(&mut self) {
+        self.links.end_spikes();
+        self.settle().await;
+        self.use_all_connections().await;
+        let leader = self.settle().await;
+        let (_, others) = self.places(&leader);
+        let address = self.nodes[others[self.random.below(others.len())]].address();
+        for wire in self
+            .links
+            .wires()
+            .iter()
+            .filter(|wire| wire.ends.contains(&address))
+        {
+            wire.set(Flow::Held);
+        }
+        sleep(STALL_MAX * 2).await;
+        let slowest = self.use_all_connections().await;
+        assert!(
+            slowest < STALL_MAX / 2,
+            "a handover has paused requests for {slowest:?}"
+        );
+    }
+
+    /// Hands over several times, and lets all members read after each. Returns the longest time from a handover to the last read.
+    async fn use_all_connections(&self) -> Duration {
+        let mut slowest = Duration::ZERO;
+        for _ in 0..4 {
+            // `settle` would repair the connections.
+            sleep(self.options.lease()).await;
+            let (leader, began) = (self.leader().await, Instant::now());
+            let _ = leader.member.hand_over().await;
+            within("the successor commits", self.write()).await;
+            for process in self.processes() {
+                process.member.catch_up().await.unwrap();
+            }
+            slowest = slowest.max(began.elapsed());
+        }
+        slowest
     }
 
     /// Lets every flush take nearly five seconds while writes keep coming. An entry waits for two flushes, or three if its link is full.

@@ -7,9 +7,10 @@
  * @typedef {{ id: string, address: string, is_leader: boolean, is_voter: boolean, is_in_contact: boolean, lag: number,
  *   is_flush_overdue: boolean, differing_tables: string[] | null }} Member
  * @typedef {{ name: string, is_active: boolean, keys: number, failing: number, runs: number }} Reconciler
- * @typedef {{ id: string, term: number, members: Member[] }} Cluster
+ * @typedef {{ id: string, term: number, certificate_expiry: number | null, members: Member[] }} Cluster
  * @typedef {{ version: number, has_state: boolean, tables: { name: string, objects: number }[], reconcilers: Reconciler[],
- *   cluster: Cluster | null, state_bytes: number | null, quota: number | null }} Overview
+ *   cluster: Cluster | null, state_bytes: number | null, quota: number | null, is_flush_overdue: boolean,
+ *   is_checkpoint_failing: boolean }} Overview
  */
 
 const POLL_MS = 1000;
@@ -21,6 +22,8 @@ const COLUMNS_MAX = 30;
 const CELL_CHARS_MAX = 200;
 /** From this share of the quota on, the size is shown as a problem. */
 const QUOTA_WARNING = 0.9;
+/** A certificate that expires within this many hours is shown as a problem. */
+const EXPIRY_WARNING_HOURS = 7 * 24;
 const BASE = location.origin + location.pathname.replace(/\/$/, "");
 const TOKEN = `token of ${BASE}`;
 
@@ -128,13 +131,24 @@ function showSize(bytes, quota) {
   byId("size").className = bytes !== null && quota !== null && bytes >= quota * QUOTA_WARNING ? "bad" : "dim";
 }
 
+/** @type {(overview: Overview) => void} */
+function showProblems({ is_flush_overdue, is_checkpoint_failing, cluster }) {
+  const hours = Math.ceil(((cluster?.certificate_expiry ?? Infinity) - Date.now() / 1000) / 3600);
+  const expiry = hours > 0 ? `expires within ${hours} h` : "has expired";
+  const problems = [
+    is_flush_overdue && "The disk of the log hangs.",
+    is_checkpoint_failing && "No checkpoint can be saved, so the log keeps growing.",
+    hours <= EXPIRY_WARNING_HOURS && `The certificate of this member ${expiry}.`,
+  ];
+  fill(byId("problems"), problems.filter(Boolean).join(" "));
+}
+
 /** @type {() => Promise<void>} */
 async function showOverview() {
   try {
     /** @type {Overview} */
-    const { version, has_state, tables, reconcilers, cluster, state_bytes, quota } = await (
-      await request("overview", AbortSignal.timeout(TIMEOUT_MS))
-    ).json();
+    const overview = await (await request("overview", AbortSignal.timeout(TIMEOUT_MS))).json();
+    const { version, has_state, tables, reconcilers, cluster, state_bytes, quota } = overview;
     if (!address().has("table") && tables[0]) location.replace(`#${new URLSearchParams({ table: tables[0].name })}`);
     const items = tables.map(({ name, objects }) => {
       const anchor = link(name, { table: name });
@@ -146,6 +160,7 @@ async function showOverview() {
     fill(byId("reconcilers"), reconcilers.map(reconcilerCard));
     fill(byId("summary"), `version ${version}${cluster ? ` · term ${cluster.term}` : ""}`);
     showSize(state_bytes, quota);
+    showProblems(overview);
     const hasLeader = cluster?.members.some((member) => member.is_leader) ?? true;
     const voters = cluster?.members.filter((member) => member.is_voter) ?? [];
     const isCutOff = voters.length > 0 && voters.filter((voter) => voter.is_in_contact).length <= voters.length / 2;

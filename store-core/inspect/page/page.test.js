@@ -83,6 +83,15 @@ test("the lock service: live rows, text, pages and keys", async (context) => {
   await cell("backup").waitFor();
   assert.deepEqual(problems, []);
 
+  assert.equal(await page.locator("#problems").innerText(), "");
+  const overview = await (await page.request.get(`${link.replace(/\/$/, "")}/api/overview`)).json();
+  overview.is_checkpoint_failing = true;
+  overview.cluster.certificate_expiry = Date.now() / 1000 + 5400;
+  await page.route(/overview/, (route) => route.fulfill({ json: overview }));
+  await page.getByText(/No checkpoint can be saved.*expires within 2 h/).waitFor();
+  await page.screenshot({ path: `${TARGET}/page/problems.png` });
+  await page.unroute(/overview/);
+
   cluster.stdin.end();
   await page.locator("#status").getByText("no connection").waitFor();
 });

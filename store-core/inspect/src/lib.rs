@@ -17,6 +17,7 @@ mod page;
 mod query;
 
 mod feed;
+mod probes;
 mod routes;
 
 mod inspector;
@@ -25,5 +26,6 @@ pub use error::HttpError;
 pub use feed::Feed;
 pub use inspector::Inspector;
 pub use metrics::Metrics;
+pub use probes::probes;
 #[expect(deprecated, reason = "released programs use it")]
 pub use query::{query_events, query_page};

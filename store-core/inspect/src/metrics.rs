@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType::{self, Counter, Gauge, Histogram};
-use proposer::{ClusterStats, MemberStats};
+use proposer::{ClusterStats, LogStats, MemberStats};
 use store_core::{Kind, Schema, Stats, Store};
 use store_service::{
     CommandStats, Commands, Receipt, ReconcilerStats, ReconcilerStatus, TypedCommand,
@@ -50,6 +50,20 @@ const TABLE: &[Metric<usize>] = &[
     ("store_objects", Gauge, "Objects in a table.", |len| *len as u64),
 ];
 #[rustfmt::skip]
+const LOG: &[Metric<LogStats>] = &[
+    ("store_log_bytes", Gauge, "Size of the records in the log files.", |of| of.bytes),
+    ("store_checkpoint_failing", Gauge, "Whether the last attempt to save a checkpoint has failed.", |of| of.checkpoint_error.is_some().into()),
+    ("store_checkpoint_failures", Counter, "Attempts to save a checkpoint that have failed.", |of| of.failed_checkpoints),
+];
+#[rustfmt::skip]
+const CHECKPOINT: &[Metric<SystemTime>] = &[
+    ("store_checkpoint_timestamp_seconds", Gauge, "When the last checkpoint was saved.", |time| unix_seconds(*time)),
+];
+#[rustfmt::skip]
+const CERTIFICATE: &[Metric<SystemTime>] = &[
+    ("raft_certificate_expiry_timestamp_seconds", Gauge, "When the certificate of this member expires.", |time| unix_seconds(*time)),
+];
+#[rustfmt::skip]
 const CLUSTER: &[Metric<ClusterStats>] = &[
     ("raft_term", Gauge, "The newest term.", |of| of.term.get()),
     ("raft_elections", Counter, "Elections with a winner.", |of| of.elections),
@@ -57,6 +71,7 @@ const CLUSTER: &[Metric<ClusterStats>] = &[
 #[rustfmt::skip]
 const MEMBER: &[Metric<MemberStats>] = &[
     ("raft_member_leader", Gauge, "Whether a member leads.", |of| of.is_leader.into()),
+    ("raft_member_voter", Gauge, "Whether a member has a vote.", |of| of.is_voter.into()),
     ("raft_member_in_contact", Gauge, "Whether a member was heard recently.", |of| of.is_in_contact.into()),
     ("raft_member_lag_entries", Gauge, "Committed log entries that a member lacks.", |of| of.lag),
     ("raft_member_flush_overdue", Gauge, "Whether the disk of a member hangs.", |of| of.is_flush_overdue.into()),
@@ -152,9 +167,17 @@ impl<S: Schema> Collector for Metrics<S> {
                 .filter(|_| view.has_state())
                 .map(|(name, len)| (Some(label("table", name)), len)),
         )?;
+        if let Some(log) = self.store.log_stats() {
+            encode_log(&mut out, log)?;
+        }
         if let Some(cluster) = self.store.cluster() {
             let stats = cluster.stats();
             encode(&mut out, CLUSTER, [(None, stats.clone())])?;
+            encode(
+                &mut out,
+                CERTIFICATE,
+                stats.certificate_expiry.map(|time| (None, time)),
+            )?;
             encode_differences(&mut out, &stats.members)?;
             let members = stats.members.into_iter();
             encode(
@@ -179,6 +202,23 @@ type Label = (&'static str, String);
 
 fn label(name: &'static str, value: &str) -> Label {
     (name, value.replace(['"', '\\', '\n'], "_"))
+}
+
+pub(crate) fn unix_seconds(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_secs())
+}
+
+fn encode_log(out: &mut DescriptorEncoder<'_>, log: LogStats) -> fmt::Result {
+    let help = "Time until a write to the log is durable.";
+    let histogram = out.encode_descriptor("store_flush_duration_seconds", help, None, Histogram)?;
+    encode_durations(histogram, &log.flushes, log.flush_time)?;
+    encode(
+        out,
+        CHECKPOINT,
+        log.last_checkpoint.map(|time| (None, time)),
+    )?;
+    encode(out, LOG, [(None, log)])
 }
 
 fn encode_differences(out: &mut DescriptorEncoder<'_>, members: &[MemberStats]) -> fmt::Result {
@@ -217,19 +257,26 @@ fn encode_commands(out: &mut DescriptorEncoder<'_>, stats: &CommandStats) -> fmt
         RECEIPT,
         stats.oldest_receipt_age.map(|age| (None, age)),
     )?;
+    let help = "Duration of the calls on this member, with their retries.";
+    let histogram = out.encode_descriptor("command_duration_seconds", help, None, Histogram)?;
+    encode_durations(histogram, &stats.durations, stats.duration_sum)
+}
 
+fn encode_durations(
+    mut out: MetricEncoder<'_>,
+    buckets: &[(Duration, u64)],
+    sum: Duration,
+) -> fmt::Result {
     let seconds = |bound| match bound {
         Duration::MAX => f64::INFINITY,
         bound => bound.as_secs_f64(),
     };
-    let buckets = stats.durations.iter();
     let buckets: Vec<_> = buckets
-        .map(|(bound, calls)| (seconds(*bound), *calls))
+        .iter()
+        .map(|(bound, count)| (seconds(*bound), *count))
         .collect();
-    let count = buckets.iter().map(|(_, calls)| calls).sum();
-    let help = "Duration of the calls on this member, with their retries.";
-    out.encode_descriptor("command_duration_seconds", help, None, Histogram)?
-        .encode_histogram::<NoLabelSet>(stats.duration_sum.as_secs_f64(), count, &buckets, None)
+    let count = buckets.iter().map(|(_, count)| count).sum();
+    out.encode_histogram::<NoLabelSet>(sum.as_secs_f64(), count, &buckets, None)
 }
 
 fn encode<T>(

@@ -26,7 +26,7 @@ use tokio::sync::Semaphore;
 
 use crate::changes::{Check, Stop};
 use crate::error::HttpError;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, unix_seconds};
 use crate::table::{AnyTable, Selection};
 use crate::{changes, limits, output, page};
 
@@ -144,6 +144,9 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
         "watches": stats.watches,
         "state_bytes": stats.state_bytes,
         "quota": stats.quota,
+        "is_flush_overdue": stats.overdue_flush.is_some(),
+        // Not the error itself, which may name an object of a table that is not shown.
+        "is_checkpoint_failing": api.store.log_stats().is_some_and(|log| log.checkpoint_error.is_some()),
         "tables": tables.collect::<Value>(),
         "reconcilers": reconcilers.collect::<Value>(),
         "cluster": api.store.cluster().map(|members| cluster(&members.stats())),
@@ -168,6 +171,7 @@ fn cluster(stats: &ClusterStats) -> Value {
         "id": stats.id.to_string(),
         "term": stats.term.get(),
         "elections": stats.elections,
+        "certificate_expiry": stats.certificate_expiry.map(unix_seconds),
         "members": members.collect::<Value>(),
     })
 }

@@ -1,8 +1,7 @@
-//! The command line.
+//! The command line for stored data.
 
 use std::io::{self, IsTerminal as _, Read as _, Write};
 use std::path::{Path, PathBuf};
-use std::process;
 
 use clap::Parser;
 use proposer::{JournalOptions, Key, Version};
@@ -11,6 +10,7 @@ use store_core::Schema;
 use crate::progress::Progress;
 use crate::source::Files;
 use crate::tables::Table;
+use crate::terminal::exit_with;
 use crate::{Result, check, export, import, input};
 
 /// Check, export and import the data of a store
@@ -69,17 +69,7 @@ impl DataCommand {
     /// terminal.
     pub fn run_and_exit<S: Schema>(&self) -> ! {
         let progress = Progress::new(io::stderr().is_terminal(), io::stdout().is_terminal());
-        let Err(error) = self.run_with::<S>(&mut io::stdout().lock(), progress) else {
-            process::exit(0)
-        };
-        // A reader such as `head` has seen enough.
-        if error.downcast_ref().map(io::Error::kind) != Some(io::ErrorKind::BrokenPipe) {
-            let text = error
-                .to_string()
-                .replace(|it: char| it.is_control() && it != '\n', "\u{fffd}");
-            _ = writeln!(io::stderr(), "error: {text}");
-        }
-        process::exit(1)
+        exit_with(self.run_with::<S>(&mut io::stdout().lock(), progress))
     }
 
     /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.

@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod admin;
 mod command;
 
 mod check;
@@ -14,8 +15,10 @@ mod lines;
 mod progress;
 mod source;
 mod tables;
+mod terminal;
 mod values;
 
+pub use admin::{AdminCommand, AdminServer, AdminSocket, MemberCommand};
 pub use command::DataCommand;
 
 /// An error is a text for the operator.

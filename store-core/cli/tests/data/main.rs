@@ -1,5 +1,6 @@
-//! The three commands, on the tables of the tutorial.
+//! The subcommands, on the tables of the tutorial.
 
+mod admin;
 mod damage;
 mod fields;
 mod import;

@@ -1,0 +1,121 @@
+//! Carries out the requests of the commands, by calling the store and its member.
+
+use std::io::{self, BufWriter, Write};
+use std::os::unix::net::UnixStream;
+
+use store_core::{BackupError, Schema, Store};
+
+use crate::Result;
+use crate::admin::message::{self, Answer, Request};
+use crate::admin::status::Status;
+
+const PIECE_BYTES: usize = 1 << 16;
+
+pub(super) struct Service<S: Schema> {
+    pub(super) store: Store<S>,
+    pub(super) member: Option<Box<dyn Member>>,
+}
+
+/// A `Raft`, which exists only with the feature `raft`.
+pub(super) trait Member: Send + Sync {
+    fn cluster(&self) -> Option<String>;
+
+    /// Carries out a request about the members, and says what has happened.
+    fn carry_out(&self, request: Request) -> Result<String>;
+}
+
+impl<S: Schema> Service<S> {
+    /// Returns the last answer. Sends the earlier ones to `stream`.
+    pub(super) fn answer(&self, request: Request, stream: &UnixStream) -> Result<Answer> {
+        match (request, &self.member) {
+            (Request::Status, member) => {
+                let cluster = member.as_ref().and_then(|member| member.cluster());
+                Ok(Answer::Status(Box::new(Status::of(&self.store, cluster))))
+            }
+            (Request::Backup { allow_stale }, _) => self.backup(allow_stale, stream).map(Answer::Done),
+            (request, Some(member)) => member.carry_out(request).map(Answer::Done),
+            (_, None) if self.store.cluster().is_some() => {
+                Err("the program has not given its member to the socket; it must call `AdminSocket::member`".into())
+            }
+            (_, None) => Err("the service is no member of a cluster, so it has only `status` and `backup`".into()),
+        }
+    }
+
+    fn backup(&self, allows_stale: bool, stream: &UnixStream) -> Result<String> {
+        let backup = self.store.backup();
+        let backup = if allows_stale {
+            backup.allow_stale()
+        } else {
+            backup
+        };
+        let out = BufWriter::with_capacity(PIECE_BYTES, Pieces(stream.try_clone()?));
+        let (mut out, report) = backup.to_writer(out).wait().map_err(|error| match error {
+            BackupError::View(_) if self.store.view().has_state() => {
+                format!("{error}. `--allow-stale` saves the state that this member has")
+            }
+            _ => error.to_string(),
+        })?;
+        out.flush()?;
+        Ok(report.to_string())
+    }
+}
+
+/// Sends each write as an [`Answer::Piece`].
+struct Pieces(UnixStream);
+
+impl Write for Pieces {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let sent = message::send(&self.0, &Answer::Piece(bytes.len() as u64))
+            .and_then(|()| self.0.write_all(bytes));
+        if sent.is_err() {
+            // Whatever followed half a piece would be read as a part of it.
+            let _ = self.0.shutdown(std::net::Shutdown::Both);
+        }
+        sent.map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[cfg(feature = "raft")]
+impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
+    fn cluster(&self) -> Option<String> {
+        self.cluster_id().map(|id| id.to_string())
+    }
+
+    fn carry_out(&self, request: Request) -> Result<String> {
+        use proposer::{MemberId, RequestError};
+
+        Ok(match request {
+            Request::Add { id, address } => {
+                self.add_member(MemberId::new(id), address).wait()?;
+                format!("member {id} has a vote")
+            }
+            Request::Remove { id } => {
+                self.remove_member(MemberId::new(id)).wait()?;
+                format!("the cluster has no member {id} now")
+            }
+            Request::Replace { old, new, address } => {
+                self.replace_member(MemberId::new(old), MemberId::new(new), address)
+                    .wait()?;
+                format!("member {new} has replaced member {old}")
+            }
+            Request::HandOver => match self.hand_over().wait() {
+                Ok(true) => "another member has taken over".to_owned(),
+                Ok(false) => {
+                    return Err("this member still leads, because no other voter answers".into());
+                }
+                Err(RequestError::NotLeader {
+                    leader: Some(leader),
+                }) => format!("this member does not lead; the leader is {leader}"),
+                Err(RequestError::NotLeader { leader: None }) => {
+                    "this member does not lead, and knows no leader".to_owned()
+                }
+                Err(error) => return Err(error.into()),
+            },
+            Request::Status | Request::Backup { .. } => unreachable!("the store answers these"),
+        })
+    }
+}

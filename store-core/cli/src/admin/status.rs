@@ -1,0 +1,205 @@
+//! What `status` reports. It comes from the memory of one process, so it needs no quorum and no disk.
+
+use std::fmt;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use proposer::ClusterStats;
+use serde::{Deserialize, Serialize};
+use store_core::{Schema, Store};
+
+/// Times are in seconds since 1970. IDs are text, because many JSON programs round large numbers.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Status {
+    has_state: bool,
+    version: u64,
+    state_bytes: Option<u64>,
+    quota: Option<u64>,
+    problems: Vec<String>,
+    log: Option<Log>,
+    cluster: Option<Cluster>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Log {
+    bytes: u64,
+    last_checkpoint: Option<u64>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Cluster {
+    id: Option<String>,
+    member: String,
+    term: u64,
+    certificate_expiry: Option<u64>,
+    members: Vec<Member>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+struct Member {
+    id: String,
+    address: String,
+    is_voter: bool,
+    is_leader: bool,
+    is_in_contact: bool,
+    is_flush_overdue: bool,
+    lag: u64,
+}
+
+impl Status {
+    pub(super) fn of<S: Schema>(store: &Store<S>, cluster_id: Option<String>) -> Self {
+        let (view, stats, log) = (store.view(), store.stats(), store.log_stats());
+        let cluster = store.cluster().map(proposer::Cluster::stats);
+        let checkpoint_error = log.as_ref().and_then(|log| log.checkpoint_error.as_ref());
+        let has_expired = |of: &ClusterStats| {
+            of.certificate_expiry
+                .is_some_and(|end| end < SystemTime::now())
+        };
+        let has_no_leader = |of: &ClusterStats| !of.members.iter().any(|member| member.is_leader);
+        let when = |is_so: bool, what: &str| is_so.then(|| what.to_owned());
+        let problems = [
+            store.failure().map(|reason| reason.to_string()),
+            when(store.is_wedged(), "a transaction blocks all others"),
+            when(
+                stats.overdue_flush.is_some(),
+                "the disk hangs: a flush is overdue",
+            ),
+            checkpoint_error
+                .map(|why| format!("no checkpoint can be saved, so the log keeps growing: {why}")),
+            when(
+                !view.has_state(),
+                "this member has no state yet; start all first members, or add it",
+            ),
+            when(
+                cluster.as_ref().is_some_and(has_no_leader),
+                "this member knows no leader",
+            ),
+            when(
+                cluster.as_ref().is_some_and(has_expired),
+                "the certificate of this member has expired",
+            ),
+        ];
+        Self {
+            has_state: view.has_state(),
+            version: view.version().get(),
+            state_bytes: stats.state_bytes,
+            quota: stats.quota,
+            problems: problems.into_iter().flatten().collect(),
+            log: log.map(|log| Log {
+                bytes: log.bytes,
+                last_checkpoint: log.last_checkpoint.map(seconds),
+            }),
+            cluster: cluster.map(|stats| Cluster::of(stats, cluster_id)),
+        }
+    }
+}
+
+impl Cluster {
+    fn of(stats: ClusterStats, id: Option<String>) -> Self {
+        let members = stats.members.into_iter().map(|member| Member {
+            id: member.id.to_string(),
+            address: member.address,
+            is_voter: member.is_voter,
+            is_leader: member.is_leader,
+            is_in_contact: member.is_in_contact,
+            is_flush_overdue: member.is_flush_overdue,
+            lag: member.lag,
+        });
+        Self {
+            id,
+            member: stats.id.to_string(),
+            term: stats.term.get(),
+            certificate_expiry: stats.certificate_expiry.map(seconds),
+            members: members.collect(),
+        }
+    }
+}
+
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let now = seconds(SystemTime::now());
+        let mut line = |name: &str, value: String| writeln!(f, "{name:<12} {value}");
+        if let Some(cluster) = &self.cluster {
+            line("member", cluster.member.clone())?;
+            line(
+                "cluster",
+                cluster.id.as_deref().unwrap_or("not known").to_owned(),
+            )?;
+            line("term", cluster.term.to_string())?;
+            if let Some(left) = cluster
+                .certificate_expiry
+                .and_then(|end| end.checked_sub(now))
+            {
+                line("certificate", format!("expires in {}", span(left)))?;
+            }
+        }
+        line("version", self.version.to_string())?;
+        if let Some(bytes) = self.state_bytes {
+            let quota = self.quota.map_or("no quota".to_owned(), |quota| {
+                format!("quota {quota} bytes")
+            });
+            line("state", format!("{bytes} bytes, {quota}"))?;
+        }
+        if let Some(log) = &self.log {
+            let age = log
+                .last_checkpoint
+                .map(|time| format!("{} ago", span(now.saturating_sub(time))));
+            line("log", format!("{} bytes", log.bytes))?;
+            line(
+                "checkpoint",
+                age.unwrap_or_else(|| "none since the start".to_owned()),
+            )?;
+        }
+        for problem in &self.problems {
+            line("problem", problem.clone())?;
+        }
+        match &self.cluster {
+            Some(cluster) if !cluster.members.is_empty() => write_members(f, &cluster.members),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn write_members(f: &mut fmt::Formatter<'_>, members: &[Member]) -> fmt::Result {
+    let width = members
+        .iter()
+        .map(|member| member.id.len())
+        .fold("ID".len(), usize::max);
+    writeln!(
+        f,
+        "\n{:width$}  ROLE      HEALTH      LAG     ADDRESS",
+        "ID"
+    )?;
+    for member in members {
+        let role = match (member.is_leader, member.is_voter) {
+            (true, _) => "leader",
+            (false, true) => "follower",
+            (false, false) => "no vote",
+        };
+        let health = match (member.is_in_contact, member.is_flush_overdue) {
+            (false, _) => "silent",
+            (true, true) => "disk hangs",
+            (true, false) => "in contact",
+        };
+        let Member {
+            id, address, lag, ..
+        } = member;
+        writeln!(f, "{id:width$}  {role:8}  {health:10}  {lag:<6}  {address}")?;
+    }
+    Ok(())
+}
+
+fn seconds(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_secs())
+}
+
+/// Rounds a number of seconds down to a unit of which it has at least two.
+fn span(seconds: u64) -> String {
+    let units = [(86_400, "days"), (3_600, "hours"), (60, "minutes")];
+    let (size, unit) = units
+        .into_iter()
+        .find(|(size, _)| seconds >= 2 * size)
+        .unwrap_or((1, "s"));
+    format!("{} {unit}", seconds / size)
+}

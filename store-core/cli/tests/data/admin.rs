@@ -1,0 +1,226 @@
+//! The commands for a running service.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
+use std::time::Duration;
+
+use clap::Parser as _;
+use proposer::{MemberId, Version};
+use proposer_raft::testing::{TestCluster, TestMember};
+use proposer_raft::{RaftBuilder, RaftOptions};
+use serde_json::{Value, json};
+use store_cli::{AdminCommand, AdminServer, AdminSocket};
+use store_core::{Changes, Store, check_backup};
+
+use crate::support::{Site, Tables, add, fill};
+
+type Member = TestMember<Changes<Tables>, Store<Tables>>;
+
+fn bytes(socket: &Path, line: &str) -> Result<Vec<u8>, String> {
+    let (command, mut out) = (
+        AdminCommand::parse_from(["jobs"].into_iter().chain(line.split(' '))),
+        Vec::new(),
+    );
+    command
+        .run(socket, &mut out)
+        .map(|()| out)
+        .map_err(|error| error.to_string())
+}
+
+fn run(socket: &Path, line: &str) -> Result<String, String> {
+    bytes(socket, line).map(|out| String::from_utf8(out).unwrap())
+}
+
+fn status(socket: &Path) -> Value {
+    serde_json::from_str(&run(socket, "status --json").unwrap()).unwrap()
+}
+
+#[track_caller]
+fn assert_fails(result: Result<impl std::fmt::Debug, impl ToString>, expected: &str) {
+    let error = result.map_err(|error| error.to_string()).unwrap_err();
+    assert!(error.contains(expected), "{error}");
+}
+
+fn listen(member: &Member, socket: &Path) -> AdminServer {
+    AdminSocket::new(&member.store)
+        .member(&member.raft)
+        .listen(socket)
+        .unwrap()
+}
+
+#[test]
+fn a_journal_has_status_and_backup() {
+    let site = Site::new();
+    let (store, socket) = (site.journal::<Tables>(), site.path("data/admin.sock"));
+    assert_fails(run(&socket, "status"), "once the service has started");
+    let server = AdminSocket::new(&store).listen(&socket).unwrap();
+    fill(&store);
+    // The backup has several pieces.
+    add(&store, 4, &"x".repeat(60_000));
+
+    let found = status(&socket);
+    assert_eq!(
+        [&found["version"], &found["problems"], &found["cluster"]],
+        [&json!(4), &json!([]), &Value::Null]
+    );
+    assert!(
+        run(&socket, "status")
+            .unwrap()
+            .starts_with("version      4\n")
+    );
+    let file = site.path("jobs.backup");
+    let printed = run(&socket, &format!("backup {}", file.display())).unwrap();
+    for backup in [
+        fs::read(&file).unwrap(),
+        bytes(&socket, "backup -").unwrap(),
+    ] {
+        let report = check_backup::<Tables>(&*backup, None).unwrap();
+        assert_eq!(
+            (report.digest, format!("{report}\n")),
+            (store.view().digest(), printed.clone())
+        );
+    }
+    assert_fails(run(&socket, "member remove 1"), "no member of a cluster");
+    assert_fails(
+        run(
+            &socket,
+            &format!("backup {}", site.path("missing/file").display()),
+        ),
+        "missing/file is not written",
+    );
+
+    // The journal stays locked as long as any handle of the store exists.
+    drop((server, store));
+    assert!(!socket.exists());
+    assert_eq!(site.journal::<Tables>().view().version(), Version::new(4));
+}
+
+#[test]
+fn the_socket_is_private_and_replaces_only_a_dead_one() {
+    let site = Site::new();
+    let (store, socket) = (site.journal::<Tables>(), site.path("admin.sock"));
+    let listen = || AdminSocket::new(&store).listen(&socket);
+    fs::write(&socket, "notes").unwrap();
+    assert_fails(listen(), "it is not a socket");
+    fs::remove_file(&socket).unwrap();
+    drop(UnixListener::bind(&socket).unwrap());
+    let _server = listen().unwrap();
+    assert_eq!(
+        socket.metadata().unwrap().permissions().mode() & 0o777,
+        0o600
+    );
+    assert_fails(listen(), "another process listens there");
+    assert_fails(
+        AdminSocket::new(&store).listen(site.path(&"long".repeat(30))),
+        "cannot listen at",
+    );
+
+    let (mut newer, mut answer) = (UnixStream::connect(&socket).unwrap(), String::new());
+    newer.write_all(b"\"defragment\"\n").unwrap();
+    newer.read_to_string(&mut answer).unwrap();
+    assert!(answer.contains("does not know this request"), "{answer}");
+
+    let _idle: Vec<_> = (0..16)
+        .map(|_| UnixStream::connect(&socket).unwrap())
+        .collect();
+    // The last command may have kept its turn so long that one of the idle connections was refused.
+    let _spare = UnixStream::connect(&socket).unwrap();
+    assert_fails(run(&socket, "status"), "16 commands are running");
+}
+
+#[test]
+fn a_backup_that_breaks_off_keeps_the_previous_file() {
+    let site = Site::new();
+    let (socket, file) = (site.path("admin.sock"), site.path("jobs.backup"));
+    fs::write(&file, "previous").unwrap();
+    let listener = UnixListener::bind(&socket).unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            listener
+                .accept()
+                .unwrap()
+                .0
+                .write_all(b"{\"piece\":9}\nhalf")
+                .unwrap();
+        });
+        assert_fails(
+            run(&socket, &format!("backup {}", file.display())),
+            "ended before its answer",
+        );
+    });
+    assert_eq!(fs::read(file).unwrap(), b"previous");
+}
+
+#[test]
+fn a_follower_changes_the_members_and_the_leader_hands_over() {
+    let (site, cluster) = (Site::new(), TestCluster::start(Store::<Tables>::new));
+    let (follower, socket) = (cluster.follower(), site.path("follower"));
+    let _server = listen(&follower, &socket);
+    let new = [4, 5].map(|id| {
+        cluster
+            .restart_with(MemberId::new(id), RaftBuilder::join)
+            .unwrap()
+    });
+    let ids = || {
+        let members = status(&socket)["cluster"]["members"]
+            .as_array()
+            .unwrap()
+            .clone();
+        members
+            .iter()
+            .map(|member| member["id"].as_str().unwrap().to_owned())
+            .collect::<String>()
+    };
+    run(&socket, &format!("member add 4 {}", new[0].address)).unwrap();
+    assert_eq!(ids(), "1234");
+    assert_fails(
+        run(&socket, "member replace 9 5 elsewhere"),
+        "the cluster has no member 9",
+    );
+    run(&socket, &format!("member replace 4 5 {}", new[1].address)).unwrap();
+    assert_eq!(ids(), "1235");
+    run(&socket, "member remove 5").unwrap();
+    assert_eq!(ids(), "123");
+    assert_eq!(
+        status(&socket)["cluster"]["id"],
+        follower.raft.cluster_id().unwrap().to_string()
+    );
+
+    let (leader, socket) = (cluster.leader(), site.path("current"));
+    let _server = listen(&leader, &socket);
+    run(&socket, "hand-over").unwrap();
+    assert_eq!(leader.raft.leading_term(), None);
+    assert!(
+        run(&socket, "hand-over")
+            .unwrap()
+            .starts_with("this member does not lead")
+    );
+}
+
+#[test]
+fn status_and_a_stale_backup_need_no_quorum() {
+    let options = RaftOptions {
+        commit_timeout: Duration::from_secs(2),
+        ..RaftOptions::default()
+    };
+    let cluster = TestCluster::start_with(
+        3,
+        move |_, member| member.options(options.clone()),
+        Store::<Tables>::new,
+    );
+    let (site, alone) = (Site::new(), cluster.leader());
+    let socket = site.path("admin.sock");
+    let _server = listen(&alone, &socket);
+    alone.store.wait_for(Version::ZERO).wait().unwrap();
+    cluster.cut_off(alone.id);
+    assert_fails(run(&socket, "backup -"), "--allow-stale");
+    check_backup::<Tables>(&*bytes(&socket, "backup --allow-stale -").unwrap(), None).unwrap();
+    assert_eq!(
+        status(&socket)["problems"],
+        json!(["this member knows no leader"])
+    );
+    assert!(run(&socket, "status").unwrap().contains("follower  silent"));
+}

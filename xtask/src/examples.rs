@@ -8,7 +8,7 @@ use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
 
 /// The examples that run until they are killed. Their own tests run them.
-const ENDLESS: [&str; 3] = ["embedded", "jobs", "live_list"];
+const ENDLESS: [&str; 4] = ["embedded", "jobs", "kubernetes", "live_list"];
 
 /// Runs all examples.
 ///

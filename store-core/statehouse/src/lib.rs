@@ -3,6 +3,7 @@
 //! [Watching]: store::guides::watching
 //! [Changing a table]: store::guides::changing_a_table
 //! [Operating a service]: crate::operating
+//! [Running in Kubernetes]: crate::kubernetes
 //! [Three members]: raft::three_members
 //! [A job queue]: raft::job_queue
 //!
@@ -17,6 +18,9 @@ pub mod prelude;
 
 #[doc = include_str!("../guides/operating.md")]
 pub mod operating {}
+
+#[doc = include_str!("../guides/kubernetes.md")]
+pub mod kubernetes {}
 
 /// Tables, transactions, queries, snapshots, watches and backups: the crate `store-core`.
 pub mod store {
@@ -34,11 +38,11 @@ pub use proposer;
 #[cfg(feature = "raft")]
 #[doc(inline)]
 pub use proposer_raft as raft;
-/// The subcommands `check`, `export` and `import`. Needs the feature `cli`.
+/// Subcommands for stored data and for a running service. Needs the feature `cli`.
 #[cfg(feature = "cli")]
 #[doc(inline)]
 pub use store_cli as cli;
-/// Queries over HTTP, a live page and metrics. Needs the feature `inspect`.
+/// Queries over HTTP, a live page, probes and metrics. Needs the feature `inspect`.
 #[cfg(feature = "inspect")]
 #[doc(inline)]
 pub use store_inspect as inspect;

@@ -187,7 +187,16 @@ fn after_sigterm(seconds: u64) -> std::io::Result<impl Future<Output = ()>> {
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Failure> {
+async fn main() {
+    if let Err(error) = serve().await {
+        eprintln!("error: {error}");
+        std::process::exit(1);
+    }
+}
+
+async fn serve() -> Result<(), Failure> {
+    // Before the start, because the first process of a container ignores a signal without a handler.
+    let (sigterm, deadline) = (after_sigterm(0)?, after_sigterm(5)?);
     let store = open("data")?;
     let watched = store.clone();
     std::thread::spawn(move || watch_workers(&watched, |all| println!("{} workers", all.len())));
@@ -204,11 +213,12 @@ async fn main() -> Result<(), Failure> {
         .route("/workers/{name}/jobs", get(jobs))
         .route("/workers/{name}/events", get(events))
         .with_state(Feed::new(&store).stop_on(after_sigterm(0)?))
+        .merge(statehouse::inspect::probes(&store)) // `/healthz` and `/readyz`.
         .nest_service("/inspect", inspector.stop_on(after_sigterm(0)?).router());
     let listener = tokio::net::TcpListener::bind("127.0.0.1:8100").await?;
     tokio::select! {
-        served = axum::serve(listener, routes).with_graceful_shutdown(after_sigterm(0)?) => served?,
-        () = after_sigterm(5)? => {} // A stalled client would block the shutdown forever.
+        served = axum::serve(listener, routes).with_graceful_shutdown(sigterm) => served?,
+        () = deadline => {} // A stalled client would block the shutdown forever.
         end = reconciler.run(|item| run_job(&store, item)) => return Err(end.into()), // The store has stopped.
     }
     store.close();

@@ -1,0 +1,40 @@
+# Rules for Prometheus. They expect that it scrapes /inspect/metrics of each pod, also if that is not ready, under the job `jobs`.
+groups:
+  - name: jobs
+    rules:
+      - alert: JobsNoLeader
+        expr: absent(raft_member_leader{job="jobs"} == 1)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: No pod knows a leader, so the service takes no writes.
+      - alert: JobsMemberAway
+        expr: min by (member) (raft_member_in_contact{job="jobs"}) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Member {{ $labels.member }} is silent, so the cluster survives one failure less.
+      - alert: JobsMemberWithoutVote
+        expr: raft_member_voter{job="jobs"} == 0 or store_has_state{job="jobs"} == 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: A member was not added completely. Run `member add` or `member replace` again.
+      - alert: JobsCheckpointFailing
+        expr: store_checkpoint_failing{job="jobs"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot save a checkpoint, so its log grows. `status` shows why."
+      - alert: JobsCertificateExpires
+        expr: raft_certificate_expiry_timestamp_seconds{job="jobs"} - time() < 7 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate of {{ $labels.instance }} expires within a week, and was not renewed.
+      - alert: JobsNearQuota
+        expr: store_state_bytes{job="jobs"} / store_quota_bytes{job="jobs"} > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The state has reached 90 % of its quota. Beyond the quota, writes that grow the state are refused.

@@ -1,0 +1,75 @@
+//! The service itself: a shortened form of the tutorial's. Replace this file with yours.
+
+use axum::extract::{Path, State};
+use axum::http::Uri;
+use axum::response::Response;
+use axum::routing::{get, put};
+use axum::{Json, Router};
+use serde::{Deserialize, Serialize};
+use statehouse::inspect::{Feed, HttpError};
+use statehouse::prelude::*;
+use statehouse::service::StoreRefusal;
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+pub(crate) struct Job {
+    #[key]
+    id: u64,
+    meta: Meta,
+    #[index]
+    is_done: bool,
+}
+
+schema! { pub(crate) struct Tables { Job, Receipt } }
+
+/// Creates the job with this ID.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Submit(u64);
+
+impl TypedCommand for Submit {
+    type Schema = Tables;
+    type Reply = ();
+    type Error = StoreRefusal;
+
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<(), ExecuteError<StoreRefusal>> {
+        tx.create(Job {
+            id: self.0,
+            meta: Meta::default(),
+            is_done: false,
+        })?;
+        Ok(())
+    }
+}
+
+/// Returns the jobs that the reconciler runs.
+pub(crate) fn waiting() -> Query<Job> {
+    Job::BY_IS_DONE.eq(&false)
+}
+
+pub(crate) async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
+    if !item.is_gone {
+        let id = item.object.id;
+        store
+            .update_async(|tx| tx.modify::<Job>(&id, |job| job.is_done = true))
+            .await?;
+    }
+    Ok(Next::Done)
+}
+
+/// Returns the API. It has no authentication, so add yours.
+pub(crate) fn routes(commands: Commands<Submit>, feed: Feed<Job, Tables>) -> Router {
+    Router::new()
+        .route("/requests/{id}", put(send).with_state(commands))
+        .route("/jobs", get(jobs).with_state(feed))
+}
+
+async fn send(
+    commands: State<Commands<Submit>>,
+    Path(id): Path<RequestId>,
+    Json(job): Json<Submit>,
+) -> Result<Json<u64>, HttpError> {
+    Ok(Json(commands.send(&id, &job).await?.version.get()))
+}
+
+async fn jobs(feed: State<Feed<Job, Tables>>, uri: Uri) -> Result<Response, HttpError> {
+    feed.page(Query::all(), &uri).await
+}

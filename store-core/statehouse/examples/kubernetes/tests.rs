@@ -1,0 +1,82 @@
+//! Runs the example as one member, and compares its settings with the manifest.
+
+use std::fs;
+use std::net::TcpListener;
+
+use clap::{CommandFactory as _, Parser as _};
+use statehouse::cli::AdminCommand;
+use statehouse::raft::Authority;
+
+use super::*;
+
+#[test]
+fn each_variable_of_the_manifest_is_a_setting() {
+    let settings = Settings::command();
+    settings.clone().debug_assert();
+    let known: Vec<_> = settings
+        .get_arguments()
+        .filter_map(|it| it.get_env()?.to_str())
+        .collect();
+    let words = include_str!("manifest.yaml").split([' ', ':', ',', '\n']);
+    let is_variable = |word: &&str| {
+        word.len() > 3
+            && word
+                .bytes()
+                .all(|byte| byte.is_ascii_uppercase() || byte == b'_')
+    };
+    let unknown: Vec<_> = words
+        .filter(is_variable)
+        .filter(|word| !known.contains(word))
+        .collect();
+    assert_eq!(unknown, ["POD_NAME"]);
+}
+
+#[tokio::test]
+async fn a_member_answers_its_subcommands_until_it_is_stopped() -> Result<(), Failure> {
+    let dir = tempfile::tempdir()?;
+    Authority::open(dir.path().join("key"))?.certify(&dir)?;
+    for (written, mounted) in [
+        ("member.pem", "tls.crt"),
+        ("member.key", "tls.key"),
+        ("authority.pem", "ca.crt"),
+    ] {
+        fs::rename(dir.path().join(written), dir.path().join(mounted))?;
+    }
+    let (path, stop) = (dir.path().display(), Stop::default());
+    let (socket, service) = loop {
+        let free = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let flags = format!(
+            "--members 7=pod:7100 --address pod:7100 --listen-members {free} --listen-http 127.0.0.1:0"
+        );
+        let dirs = [format!("--data-dir={path}"), format!("--tls-dir={path}")];
+        let words = ["jobs"]
+            .into_iter()
+            .chain(flags.split(' '))
+            .map(str::to_owned);
+        let settings = Settings::try_parse_from(words.chain(dirs))?;
+        let (socket, service) = (
+            settings.socket(),
+            tokio::spawn(serve(settings, Arc::clone(&stop))),
+        );
+        while !socket.exists() && !service.is_finished() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        if socket.exists() {
+            break (socket, service);
+        }
+        // Another test may have taken the port.
+        let error = service.await?.expect_err("nothing has stopped it");
+        assert!(error.to_string().contains("in use"), "{error}");
+    };
+    let mut out = Vec::new();
+    AdminCommand::parse_from(["jobs", "status"]).run(&socket, &mut out)?;
+    let text = String::from_utf8(out)?;
+    assert!(
+        text.contains("7   leader") && text.contains("certificate  expires in"),
+        "{text}"
+    );
+    stop.set(())?;
+    service.await??;
+    assert!(!socket.exists());
+    Ok(())
+}

@@ -12,7 +12,7 @@ use store_objects::{Id, Orchestration, task};
 
 use crate::control_loop::{ControlLoop, View};
 use crate::plan::{Change, Plan};
-use crate::services::decisive_task;
+use crate::services::decisive_tasks;
 use crate::slot_key::{SlotKey, is_per_node};
 use crate::tasks::{
     READY, REMOVE, created, has_ended, is_attachment, is_wanted, may_run, observed,
@@ -148,8 +148,8 @@ fn trim<'a>(
     // No newer task is deleted in place of one that may still run, because that would lose an attempt, too.
     let oldest = tasks.iter().filter(|task| !is_wanted(task)).take(surplus);
     // The verdict of an update is read from the tasks.
-    let decisive = LazyCell::new(|| decisive_task(view, &tasks));
-    let is_decisive = |task: &Task| decisive.is_some_and(|it| it.id == task.id);
+    let decisive = LazyCell::new(|| decisive_tasks(view, &tasks).unwrap_or_default());
+    let is_decisive = |task: &Task| decisive.iter().flatten().any(|it| it.id == task.id);
     let ended = oldest.filter(|task| cannot_run(view, task) && !is_decisive(task));
     ended.for_each(|task| delete(task, plan));
 }

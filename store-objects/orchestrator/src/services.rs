@@ -257,16 +257,25 @@ impl ControlLoop for Services {
     }
 }
 
-/// Returns the task that has decided a slot's part in the update that is under way, or its failure in the update that has completed.
+/// Returns the tasks that have decided a slot's part in the update that is under way, or its failure in the update that has completed.
 /// `tasks` are those of the slot, oldest first.
-pub(crate) fn decisive_task<'a>(view: &View, tasks: &[&'a Task]) -> Option<&'a Task> {
+pub(crate) fn decisive_tasks<'a>(view: &View, tasks: &[&'a Task]) -> Option<[Option<&'a Task>; 2]> {
     let service = view.get::<Service>(Id::new(&tasks.first()?.service_id))?;
     let (pauses, ids) = (Pauses::default(), IdSource::new());
     let target = Target::new(view, service, SystemTime::UNIX_EPOCH, &pauses, &ids)?;
-    match target.update_start() {
-        Some(started_at) => Some(verdict::judge(&target, started_at, tasks)?.task),
-        None => Release::of(view, service).disproof(tasks),
-    }
+    let Some(started_at) = target.update_start() else {
+        return Some([Release::of(view, service).disproof(tasks), None]);
+    };
+    // Only the old task shows that a failure on its node counts.
+    let old = tasks
+        .iter()
+        .copied()
+        .rfind(|task| target.precedes_update(task));
+    let verdict = verdict::judge(&target, started_at, tasks);
+    Some([
+        verdict.map(|it| it.task),
+        old.filter(|_| is_per_node(Some(&target.mode))),
+    ])
 }
 
 /// Returns the object before an update.

@@ -150,6 +150,25 @@ impl PartialEq for Labels {
 }
 
 impl Condition {
+    /// Whether each node that meets this condition meets another one, too.
+    pub(super) fn implies(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Cpus(own), Self::Cpus(other)) | (Self::Memory(own), Self::Memory(other)) => {
+                own >= other
+            }
+            (Self::Resources(own), Self::Resources(other)) => {
+                own.nano_cpus >= other.nano_cpus
+                    && own.memory_bytes >= other.memory_bytes
+                    && other.generic.iter().all(|it| own.generic.contains(it))
+            }
+            (Self::Platforms(own), Self::Platforms(other)) => {
+                own.iter().all(|it| other.contains(it))
+            }
+            (Self::MaxReplicas(_, own), Self::MaxReplicas(_, other)) => own <= other,
+            _ => self == other,
+        }
+    }
+
     pub(super) fn holds(&self, host: &Host) -> bool {
         count_step();
         let node = &*host.node;

@@ -55,6 +55,13 @@ impl<'a> Successor<'a> {
         !roomy.is_empty()
     }
 
+    /// Whether the task needs something of a node that another task does not.
+    pub(crate) fn asks_more_than(&self, other: &Self) -> bool {
+        let is_granted =
+            |asked: &Condition| other.request.conditions.iter().any(|it| it.implies(asked));
+        !self.request.conditions.iter().all(is_granted)
+    }
+
     /// Whether `count` such tasks fit on these nodes together.
     pub(crate) fn fit_together<'n>(
         mut self,

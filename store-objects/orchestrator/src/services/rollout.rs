@@ -296,6 +296,10 @@ impl Rollout {
         }
         let earlier = || earlier_failure(target, slot).filter(|_| verdict.is_none());
         let failures = [verdict.as_ref().and_then(Verdict::failure), earlier()];
+        // A node without an old task, such as one that has just joined, would have got a task without the update, too.
+        let counts = matches!(key, SlotKey::Number(_))
+            || slot.tasks.iter().any(|task| target.precedes_update(task));
+        let failures = failures.map(|failure| failure.filter(|_| counts));
         self.progress.note(target, key, slot, pace, failures);
         pace
     }

@@ -29,7 +29,9 @@ use crate::nodes::{accepts_tasks, has_availability, has_state};
 use crate::plan::Grant;
 use crate::scheduler::room::Successor;
 use crate::slot_key::SlotKey;
-use crate::tasks::{REJECTED, created, duration, is_wanted, may_run, observed};
+use crate::tasks::{
+    REJECTED, created, duration, ended_by_itself, is_wanted, may_run, observed, updated,
+};
 use crate::work::{Scan as _, count_step};
 
 /// One service during one plan.
@@ -173,6 +175,15 @@ impl<'a> Target<'a> {
             .is_some_and(|start| created(task) >= start)
     }
 
+    /// Whether a task held its slot when the update began: it was to run, or had ended by itself.
+    pub(super) fn precedes_update(&self, task: &Task) -> bool {
+        self.last_start().is_some_and(|start| {
+            // The clock may stand still in a program's tests.
+            (created(task) < start || self.is_outdated(task))
+                && (is_wanted(task) || ended_by_itself(task) || updated(task) >= start)
+        })
+    }
+
     fn last_start(&self) -> Option<SystemTime> {
         let started_at = self.service.update_status.as_ref()?.started_at?;
         started_at.try_into().ok()
@@ -252,7 +263,8 @@ impl<'a> Target<'a> {
         })
     }
 
-    /// Whether it is the release's fault that a task has no node: it fits nowhere, but its slot would have room with the previous spec.
+    /// Whether it is the release's fault that a task has no node: it asks more of a node than the previous spec, and fits nowhere, but its
+    /// slot would have room with the previous spec.
     ///
     /// The nodes must have room for one more task of that spec than the other slots have there, which may be larger or smaller now.
     pub(super) fn fits_worse_than_before(&self, task: &Task, slot: &[&Task]) -> bool {
@@ -265,6 +277,9 @@ impl<'a> Target<'a> {
             Successor::new(self.view, task.clone(), &|_| false),
             self.successor(previous.unwrap_or(self.spec), &is_own),
         );
+        if !self.successor(self.spec, &is_own).asks_more_than(&previous) {
+            return false;
+        }
         if let Some(own) = node(task) {
             return !new.fit_together(1, once(own)) && previous.fit_together(1, once(own));
         }

@@ -231,9 +231,9 @@ fn an_update_survives_a_node_that_goes_down() {
     assert_eq!(update_state(&cluster), UpdateState::Completed);
 }
 
-/// Regression: SwarmKit waits for ever for a task that needs the port of the one that it replaces.
+/// Regression: a healthy release was rolled back while the node was away through which the service takes turns.
 #[test]
-fn an_update_that_fits_nowhere_is_paused_with_the_reason() {
+fn a_task_that_needs_the_port_of_its_predecessor_waits_for_a_spare_node() {
     let mut cluster = Cluster::new(&["n1"]);
     let port = PortConfig {
         target_port: 80,
@@ -250,15 +250,22 @@ fn an_update_that_fits_nowhere_is_paused_with_the_reason() {
     cluster.obey();
     cluster.advance(60 * SECOND);
     let status = cluster.update_status("web");
-    assert_eq!(update_state(&cluster), UpdateState::Paused);
-    let reason = "no suitable node (host-mode port already in use on 1 node)";
-    assert!(status.message.ends_with(reason), "{}", status.message);
+    assert_eq!(update_state(&cluster), UpdateState::Updating);
+    assert!(
+        status.message.contains("waits for a node"),
+        "{}",
+        status.message
+    );
     let old = cluster.tasks("web")[0].clone();
     assert_eq!(
         (state(&old), desired(&old)),
         (Running, Running),
         "the old task still runs"
     );
+    cluster.create(ready("n2"));
+    cluster.obey();
+    cluster.advance(5 * SECOND);
+    assert_eq!(update_state(&cluster), UpdateState::Completed);
 }
 
 #[test]

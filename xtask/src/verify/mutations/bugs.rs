@@ -104,6 +104,18 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
         replacement: "if !BUG && lacks_node",
     },
     Edit {
+        what: "a missing spare node fails a release that asks no more of a node",
+        file: "store-objects/orchestrator/src/services/target.rs",
+        original: "if !self.successor(self.spec, &is_own)",
+        replacement: "if !BUG && !self.successor(self.spec, &is_own)",
+    },
+    Edit {
+        what: "a node that has joined fails a global update",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "failure.filter(|_| counts)",
+        replacement: "failure.filter(|_| BUG || counts)",
+    },
+    Edit {
         what: "a release becomes its own previous spec during its update",
         file: "store-objects/specs/src/replace_spec.rs",
         original: "!is_on_trial &&",

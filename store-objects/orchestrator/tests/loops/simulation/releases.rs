@@ -100,9 +100,14 @@ fn run(random: &mut Random) {
             "release {kind}: {status:?}"
         );
         assert!(tasks.iter().all(|task| image(task) == "v2"));
+    } else if kind < 3 {
+        // The release asks no more of a node, and only lacks a spare one.
+        assert!(
+            status.state() == UpdateState::Updating && status.message.contains("waits for a node"),
+            "release {kind}: {status:?}"
+        );
     } else {
-        let cause = ["no free address", "above 65535", "no suitable node"]
-            [kind.checked_sub(3).unwrap_or(2)];
+        let cause = ["no free address", "above 65535", "no suitable node"][kind - 3];
         assert!(
             [UpdateState::Paused, UpdateState::RollbackCompleted].contains(&status.state())
                 && status.message.contains(cause),

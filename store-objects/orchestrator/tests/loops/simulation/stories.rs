@@ -11,7 +11,7 @@ mod story;
 
 use std::panic::catch_unwind;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use proposer::testing::{Random, for_each_seed};
 use store_core::Read as _;
@@ -23,7 +23,7 @@ use store_objects::wire::{Node, Service, Task};
 use store_specs::task_times::reached;
 
 use self::node_rules::Operator;
-use self::nodes::NodeEvent;
+use self::nodes::{JOINER, NodeEvent};
 use self::rules::{Client, Verdict, is_under_way};
 use self::story::{Action, CONSTRAINT, DAY, FORMER_NODE, Obstacle, Release, Step, Story, Wait};
 use crate::support::*;
@@ -33,6 +33,9 @@ const STORIES_PER_SEED: usize = 10;
 /// Seconds in which every update of these stories and its rollback end.
 const UPDATE_MAX: u32 = 800;
 
+/// How long a node that has joined rejects all tasks.
+const JOINER_FAILS_FOR: Duration = Duration::from_secs(8);
+
 #[test]
 fn a_deployment_arrives_is_watched_can_be_rolled_back_and_ends() {
     simulate(4, Story::new);
@@ -41,6 +44,11 @@ fn a_deployment_arrives_is_watched_can_be_rolled_back_and_ends() {
 #[test]
 fn what_happens_to_a_node_never_changes_the_spec() {
     simulate(4, Story::with_nodes);
+}
+
+#[test]
+fn a_node_that_joins_fails_no_global_update() {
+    simulate(4, Story::with_join);
 }
 
 #[test]
@@ -101,6 +109,7 @@ fn play_or_panic(story: &Story) -> Verdict {
         releases: story.releases.clone(),
         deployed: 0,
         is_hanging: false,
+        joined_at: None,
         restart_delay: story.restart_delay * SECOND,
     };
     story.steps.iter().try_for_each(|step| run.take(*step))?;
@@ -119,6 +128,7 @@ struct Run {
     history: Vec<Arc<Service>>,
     /// Whether a task has made no progress in this second.
     is_hanging: bool,
+    joined_at: Option<SystemTime>,
     /// What the tasks of each release do from now on.
     releases: Vec<Release>,
     /// The release that the pipeline has deployed last.
@@ -133,6 +143,12 @@ impl Run {
         match step.action {
             Action::Push => self.releases[self.deployed].is_pushed = true,
             Action::Election => self.cluster.change_leader(),
+            Action::Join => {
+                let mut node = ready(JOINER);
+                NodeEvent::Label("a", true).apply(&mut node);
+                self.cluster.create(node);
+                self.joined_at = Some(self.cluster.now());
+            }
             Action::Deploy(release) => self.deploy(release)?,
             Action::Retry => {
                 self.releases[self.deployed].is_pushed = true;
@@ -286,10 +302,12 @@ impl Run {
         if node.is_none_or(|node| node.status.as_ref().unwrap().state() == State::Down) {
             return;
         }
+        let joined_at = self.joined_at.filter(|_| task.node_id == JOINER);
+        let is_fresh = joined_at.is_some_and(|at| self.cluster.now() < at + JOINER_FAILS_FOR);
         let release = &mut self.releases[number];
         let next = match (state(task), desired(task)) {
             (Assigned | Ready | Running, desired) if desired > Running => Shutdown,
-            (Assigned, _) if !release.is_pushed => Rejected,
+            (Assigned, _) if !release.is_pushed || is_fresh => Rejected,
             (Assigned, Ready) => Ready,
             (Assigned | Ready, _) if release.obstacle == Some(Obstacle::Hangs) => {
                 self.is_hanging = true;
@@ -307,9 +325,9 @@ impl Run {
             }
             _ => return,
         };
-        self.operator
-            .failed
-            .extend((next >= Failed).then_some(number));
+        if next >= Failed {
+            self.operator.note_failure(task, joined_at);
+        }
         self.cluster.report(&task.id, next);
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::mem::{replace, take};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use store_core::{Read as _, Snapshot};
 use store_objects::placement::Constraint;
@@ -17,7 +18,7 @@ use store_objects::wire::update_status::UpdateState::{
 use store_objects::wire::{Node, Service, ServiceSpec, Task, UpdateStatus};
 use store_objects::{Id, Orchestration};
 
-use super::nodes::{MISTYPED, NODES};
+use super::nodes::{JOINER, MISTYPED, NODES};
 use super::rules::{Verdict, is_under_way, of, release};
 use crate::support::*;
 
@@ -42,6 +43,8 @@ pub(super) struct Operator {
     ran: BTreeSet<usize>,
     /// The releases of which a node has reported a failure, or which can never start.
     pub(super) failed: BTreeSet<usize>,
+    /// The releases that have failed on a node which had joined their global update. That counts only after the next request.
+    unjudged: BTreeSet<usize>,
     /// The tasks whose nodes have met the current constraints.
     suited: BTreeSet<String>,
 }
@@ -104,6 +107,7 @@ impl Seen {
     fn usable_nodes(&self, spec: &ServiceSpec) -> u64 {
         NODES
             .iter()
+            .chain([&JOINER])
             .filter(|node| self.is(node, Active) && self.suits_spec(node, spec))
             .count() as u64
     }
@@ -147,6 +151,7 @@ impl Operator {
             is_exclusive,
             ran: [0].into(),
             failed: BTreeSet::new(),
+            unjudged: BTreeSet::new(),
             suited: BTreeSet::new(),
         }
     }
@@ -168,9 +173,25 @@ impl Operator {
         before
     }
 
+    /// Notes that a node has reported the failure of a task. `joined_at` is set if that node has joined during the story.
+    pub(super) fn note_failure(&mut self, task: &Task, joined_at: Option<SystemTime>) {
+        let started_at = self
+            .seen
+            .status
+            .started_at
+            .map(|time| SystemTime::try_from(time).unwrap());
+        let has_joined_update = started_at.is_some() && joined_at >= started_at;
+        if has_joined_update && self.seen.replicas().is_none() {
+            self.unjudged.insert(of(task));
+        } else {
+            self.failed.insert(of(task));
+        }
+    }
+
     pub(super) fn requested(&mut self, cluster: &Cluster, is_rollback: bool) -> Verdict {
         let before = self.refresh(cluster);
         self.has_requested = true;
+        self.failed.append(&mut self.unjudged);
         let [old, new] =
             [&before, &self.seen].map(|it| it.service.previous_spec.as_deref().map(release));
         if is_rollback {
@@ -227,12 +248,15 @@ impl Operator {
                 "a rollback leaves its spec",
             )?;
         } else if seen.is_complete() {
-            let is_tried = self.ran.contains(&release(seen.spec())) || self.may_fail(&before);
+            let is_tried = [&self.ran, &self.unjudged]
+                .iter()
+                .any(|it| it.contains(&release(seen.spec())))
+                || self.may_fail(&before);
             seen.require(is_tried, "waiting for a node completes no update")?;
         }
         if self.has_requested
             && seen.replicas().is_some()
-            && !NODES.iter().any(|node| seen.suits(node))
+            && !NODES.iter().chain([&JOINER]).any(|node| seen.suits(node))
         {
             let is_alone = |task: &Task| {
                 before
@@ -268,16 +292,12 @@ impl Operator {
         Ok(())
     }
 
-    /// Whether something is wrong with a release: its tasks fail, it has new constraints, or it starts first and needs its own room.
+    /// Whether something is wrong with a release: its tasks fail, or it has new constraints.
     fn may_fail(&self, seen: &Seen) -> bool {
         let (spec, previous) = (seen.spec(), seen.service.previous_spec.as_deref());
-        let starts_first = [spec.update, spec.rollback]
-            .iter()
-            .any(|it| it.unwrap().order() == UpdateOrder::StartFirst);
         self.failed.contains(&release(spec))
             || previous.is_some_and(|previous| constraints(previous) != constraints(spec))
             || constraints(spec).iter().any(|it| it == MISTYPED)
-            || self.is_exclusive && starts_first
     }
 
     /// Checks the tasks when the loops have nothing more to do.
@@ -311,12 +331,25 @@ impl Operator {
     pub(super) fn waits_for_node(&self) -> bool {
         let seen = &self.seen;
         let previous = seen.service.previous_spec.as_deref().unwrap_or(seen.spec());
+        // A task that starts first needs a spare node.
+        let spec = seen.spec();
+        let starts_first = [spec.update, spec.rollback]
+            .iter()
+            .any(|it| it.unwrap().order() == UpdateOrder::StartFirst);
+        let is_placed = |task: &&Arc<Task>| {
+            state(task) >= Assigned && seen.is(&task.node_id, Active) && seen.suits(&task.node_id)
+        };
+        let is_full = seen.tasks.iter().filter(is_placed).count() as u64 >= seen.usable_nodes(spec);
         let lacks_node = |task: &Arc<Task>| {
             state(task) == Pending
                 && match seen.replicas() {
-                    Some(replicas) => seen.usable_nodes(previous) < replicas,
+                    Some(replicas) => {
+                        seen.usable_nodes(previous) < replicas || starts_first && is_full
+                    }
                     None => {
-                        !seen.is(&task.node_id, Active) || !seen.suits_spec(&task.node_id, previous)
+                        starts_first
+                            || !seen.is(&task.node_id, Active)
+                            || !seen.suits_spec(&task.node_id, previous)
                     }
                 }
         };

@@ -10,6 +10,8 @@ use crate::support::*;
 
 /// A story has the first two to four of these nodes. At first, each has the label `a`, and none has `b`.
 pub(super) const NODES: [&str; 4] = ["n1", "n2", "n4", "n5"];
+/// A node that may join during a story. It can pull no image during its first seconds.
+pub(super) const JOINER: &str = "n6";
 const LABELS: [&str; 2] = ["a", "b"];
 pub(super) const CONSTRAINTS: [&str; 4] = [
     "node.labels.a==yes",

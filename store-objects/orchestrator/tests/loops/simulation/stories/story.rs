@@ -8,7 +8,7 @@ use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::{Service, UpdateConfig};
 
 use super::direct_write::DirectWrite;
-use super::nodes::{CONSTRAINTS, Exclusion, NODES, NodeEvent};
+use super::nodes::{CONSTRAINTS, Exclusion, JOINER, NODES, NodeEvent};
 use crate::support::*;
 
 /// In seconds.
@@ -87,6 +87,7 @@ pub(super) enum Action {
     Constrain(Option<&'static str>),
     /// An event of one node, or of all.
     Node(Option<usize>, NodeEvent),
+    Join,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -247,6 +248,36 @@ impl Story {
         story
     }
 
+    /// Like [`Story::with_nodes`], and a node joins, mostly a global service and during an update.
+    pub(super) fn with_join(random: &mut Random) -> Self {
+        let mut story = Self::with_nodes(random);
+        story.replicas = story.replicas.filter(|_| random.one_in(4));
+        story
+            .steps
+            .retain(|step| story.replicas.is_some() || !matches!(step.action, Action::Scale(_)));
+        let release = random.pick(&[
+            Release::GOOD,
+            Release {
+                is_pushed: false,
+                ..Release::GOOD
+            },
+        ]);
+        story.releases.extend(release);
+        let steps = [
+            Step {
+                action: Action::Deploy(story.releases.len() - 1),
+                wait: Wait::Seconds(random.pick(&[0, 1, 2, 4]).unwrap()),
+            },
+            Step {
+                action: Action::Join,
+                wait: random.pick(&[Wait::End, Wait::Seconds(3)]).unwrap(),
+            },
+        ];
+        let at = random.below(story.steps.len() - NodeEvent::REPAIRS.len() + 1);
+        story.steps.splice(at..at, steps);
+        story
+    }
+
     /// Like [`Story::with_nodes`], but the nodes stay as they are, and a program then writes an earlier spec.
     pub(super) fn with_direct_write(random: &mut Random) -> Self {
         let mut story = Self::with_nodes(random);
@@ -368,6 +399,7 @@ impl fmt::Display for Story {
                     "{}",
                     event.command(node.map_or("$EACH", |at| NODES[at]))
                 ),
+                Action::Join => writeln!(out, "# {JOINER} joins, and pulls no image at first"),
                 Action::Election => writeln!(out, "# another manager becomes the leader"),
             }?;
             match step.wait {

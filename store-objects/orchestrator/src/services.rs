@@ -38,7 +38,9 @@ use crate::nodes::affects_tasks;
 use crate::ordered::Ordered;
 use crate::plan::Plan;
 use crate::slot_key::{SlotKey, is_per_node};
-use crate::tasks::{ASSIGNED, READY, REMOVE, RUNNING, has_ended, may_run, observed, reason};
+use crate::tasks::{
+    ASSIGNED, READY, REMOVE, RUNNING, has_ended, is_wanted, may_run, observed, reason,
+};
 use crate::work::Scan as _;
 
 /// Gives each service its tasks, and replaces those that end, lose their node or become outdated.
@@ -91,7 +93,9 @@ impl Services {
         for node in take(&mut self.nodes) {
             for task in view.scan(task::BY_NODE.eq(Id::new(&node))) {
                 // A task without a service, such as an attachment, has no slot. It has not lost its service either.
-                if !task.service_id.is_empty() && (!has_ended(task) || self.is_updating(task)) {
+                if !task.service_id.is_empty()
+                    && (!has_ended(task) || is_wanted(task) || self.is_updating(task))
+                {
                     self.touched.push(Arc::clone(task));
                 }
             }

@@ -6,7 +6,7 @@ use store_objects::wire::TaskState::{Failed, Rejected};
 use store_objects::wire::node_spec::Availability::{Active, Drain, Pause};
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState::{Completed, RollbackCompleted, Updating};
-use store_objects::wire::{Service, ServiceSpec, UpdateConfig, UpdateStatus};
+use store_objects::wire::{Node, Service, ServiceSpec, UpdateConfig, UpdateStatus};
 use store_objects::{Id, defaults};
 
 use crate::support::*;
@@ -273,4 +273,24 @@ fn a_spec_that_a_program_writes_over_a_completed_update_is_still_rolled_out() {
             "{case:?}"
         );
     }
+}
+
+/// Regression: the node's removal made a rejected task outdated, but only a new leader noticed that.
+#[test]
+fn a_slot_that_waits_after_a_rejection_is_checked_when_its_node_is_removed() {
+    let mut cluster = Cluster::new(&["n1", "n2"]);
+    cluster.create(replicated("web", 1));
+    cluster.obey();
+    cluster.report(&cluster.wanted("web")[0].id, Failed);
+    cluster.settle();
+    let waiting = cluster.wanted("web").pop().unwrap();
+    cluster.update("web", spread_over(&["zone"]));
+    cluster.settle();
+    cluster.report(&waiting.id, Rejected);
+    cluster.settle();
+    assert_eq!(cluster.wanted("web")[0].id, waiting.id);
+    cluster.delete::<Node>(&waiting.node_id);
+    cluster.obey();
+    assert_eq!(count_running(&cluster, "web"), 1);
+    assert_eq!(cluster.service("web").update_status, None);
 }

@@ -86,36 +86,57 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
     }
 
     fn carry_out(&self, request: Request) -> Result<String> {
-        use proposer::{MemberId, RequestError};
+        use proposer::MemberId;
 
-        Ok(match request {
-            Request::Add { id, address } => {
-                self.add_member(MemberId::new(id), address).wait()?;
-                format!("member {id} has a vote")
+        let (before, id) = (self.members(), MemberId::new);
+        let (change, new, old) = match request {
+            Request::Add { id: new, address } => {
+                (self.add_member(id(new), address), Some(new), None)
             }
-            Request::Remove { id } => {
-                self.remove_member(MemberId::new(id)).wait()?;
-                format!("the cluster has no member {id} now")
-            }
-            Request::Replace { old, new, address } => {
-                self.replace_member(MemberId::new(old), MemberId::new(new), address)
-                    .wait()?;
-                format!("member {new} has replaced member {old}")
-            }
-            Request::HandOver => match self.hand_over().wait() {
-                Ok(true) => "another member has taken over".to_owned(),
-                Ok(false) => {
-                    return Err("this member still leads, because no other voter answers".into());
-                }
-                Err(RequestError::NotLeader {
-                    leader: Some(leader),
-                }) => format!("this member does not lead; the leader is {leader}"),
-                Err(RequestError::NotLeader { leader: None }) => {
-                    "this member does not lead, and knows no leader".to_owned()
-                }
-                Err(error) => return Err(error.into()),
-            },
+            Request::Remove { id: old } => (self.remove_member(id(old)), None, Some(old)),
+            Request::Replace { old, new, address } => (
+                self.replace_member(id(old), id(new), address),
+                Some(new),
+                Some(old),
+            ),
+            Request::HandOver => return hand_over(self.hand_over().wait()),
             Request::Status | Request::Backup { .. } => unreachable!("the store answers these"),
-        })
+        };
+        let (result, after) = (change.wait(), self.members());
+        let waiting = after
+            .iter()
+            .find(|member| Some(member.id.get()) == new && !member.is_voter);
+        result.map_err(|error| match waiting.map(|member| member.id) {
+            Some(new) => format!("{error}. Member {new} stays listed without a vote; repeat the command, or run `member remove {new}`"),
+            None => error.to_string(),
+        })?;
+        // A repetition must succeed, so only the text can point to a mistyped ID.
+        let removed = old.map(|old| {
+            if before.iter().any(|member| member.id.get() == old) {
+                format!("member {old} is removed")
+            } else {
+                format!("there was no member {old} to remove; check the ID")
+            }
+        });
+        let added = new.map(|new| format!("member {new} has a vote"));
+        Ok(Vec::from_iter(added.into_iter().chain(removed)).join("\n"))
+    }
+}
+
+/// Describes the result of `Raft::hand_over`.
+#[cfg(feature = "raft")]
+fn hand_over(result: std::result::Result<bool, proposer::RequestError>) -> Result<String> {
+    use proposer::RequestError::NotLeader;
+
+    match result {
+        Ok(true) => Ok("another member has taken over".to_owned()),
+        Ok(false) => Err("this member still leads, because no other voter answers".into()),
+        Err(NotLeader {
+            leader: Some(leader),
+        }) => Ok(format!("this member does not lead; the leader is {leader}")),
+        Err(NotLeader { leader: None }) => {
+            Ok("this member does not lead, and knows no leader".to_owned())
+        }
+        Err(error) => Err(error.into()),
     }
 }

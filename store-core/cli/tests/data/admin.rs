@@ -182,7 +182,15 @@ fn a_follower_changes_the_members_and_the_leader_hands_over() {
     );
     run(&socket, &format!("member replace 4 5 {}", new[1].address)).unwrap();
     assert_eq!(ids(), "1235");
-    run(&socket, "member remove 5").unwrap();
+    assert_eq!(
+        run(&socket, "member remove 5").unwrap(),
+        "member 5 is removed\n"
+    );
+    assert!(
+        run(&socket, "member remove 5")
+            .unwrap()
+            .starts_with("there was no member 5")
+    );
     assert_eq!(ids(), "123");
     assert_eq!(
         status(&socket)["cluster"]["id"],
@@ -197,6 +205,18 @@ fn a_follower_changes_the_members_and_the_leader_hands_over() {
         run(&socket, "hand-over")
             .unwrap()
             .starts_with("this member does not lead")
+    );
+}
+
+#[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
+fn a_failed_addition_says_that_its_member_stays_listed() {
+    let (site, cluster) = (Site::new(), TestCluster::start(Store::<Tables>::new));
+    let socket = site.path("admin.sock");
+    let _server = listen(&cluster.leader(), &socket);
+    assert_fails(
+        run(&socket, "member add 8 nowhere"),
+        "or run `member remove 8`",
     );
 }
 

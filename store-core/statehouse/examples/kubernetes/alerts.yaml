@@ -9,7 +9,13 @@ groups:
         annotations:
           summary: No pod knows a leader, so the service takes no writes.
       - alert: JobsMemberAway
-        expr: min by (member) (raft_member_in_contact{job="jobs"}) == 0
+        # Only voters count, and only as the pods that know a leader see them.
+        expr: |
+          min by (member) (
+            raft_member_in_contact{job="jobs"}
+            and raft_member_voter{job="jobs"} == 1
+            and on (instance) raft_member_leader{job="jobs"} == 1
+          ) == 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -39,11 +39,11 @@ pub(crate) struct Settings {
     #[arg(long, env = "QUOTA_MIB", default_value_t = 48)]
     pub(crate) quota_mib: u32,
     /// After a majority is lost for good, end the cluster CLUSTER, and continue with the member ID alone
-    #[arg(long, env = "FORCE", value_name = "ID@CLUSTER", value_parser = force)]
-    force: Option<(MemberId, ClusterId)>,
-    /// Bootstrap the cluster from this backup. A member that has a log ignores it
+    #[arg(long, env = "FORCE", value_name = "ID@CLUSTER")]
+    force: Option<String>,
+    /// Bootstrap the cluster from this backup. Only the member with the smallest ID reads it, and only if it has no log
     #[arg(long, env = "FROM_BACKUP", value_name = "FILE")]
-    from_backup: Option<PathBuf>,
+    from_backup: Option<String>,
     #[command(subcommand)]
     pub(crate) command: Option<Command>,
 }
@@ -77,10 +77,14 @@ impl Settings {
                 authority: self.tls_dir.join("ca.crt"),
                 name: self.tls_name.clone(),
             });
-        if let Some((survivor, ended)) = self.force {
+        // A variable that is empty counts as not set.
+        let given = |text: &&String| !text.is_empty();
+        if let Some(text) = self.force.as_ref().filter(given) {
+            let (survivor, ended) = force(text).map_err(|error| format!("FORCE: {error}"))?;
             member = member.force_new_cluster_from(survivor, ended);
         }
-        if let Some(file) = &self.from_backup {
+        let is_first = self.members.iter().all(|(other, _)| other >= id);
+        if let Some(file) = self.from_backup.as_ref().filter(given).filter(|_| is_first) {
             member = member.backup(file);
         }
         Ok(member.open()?)

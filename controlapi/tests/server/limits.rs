@@ -1,7 +1,7 @@
 //! Limits on all clients together: no client can stop the server.
 
 use std::future::poll_fn;
-use std::io::{ErrorKind, Write as _};
+use std::io::{ErrorKind, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::pin::Pin;
@@ -236,6 +236,30 @@ async fn a_client_that_does_not_read_its_responses_is_disconnected() {
         let peak = server.usage().memory_peak();
         assert!(peak < 500 << 20, "the server used {peak} bytes");
     }
+}
+
+/// Regression: the end of a long list waited for the memory that the list itself took, so the server disconnected its only client.
+#[tokio::test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
+async fn a_client_that_delays_no_other_gets_its_list_however_slowly_it_reads() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = limited(directory.path(), &["--send-mib-max", "2"]);
+    let mut control = server.control().await;
+    for number in 0..10 {
+        let created = control.create_config(create_config(&number.to_string(), 900_000));
+        created.await.unwrap();
+    }
+    let mut slow = frames::call(server.socket(), "Control/ListConfigs", &[], 1);
+    let (mut head, mut received) = ([0; 9], 0);
+    while [head[3], head[4] & frames::END_STREAM] != [frames::HEADERS, frames::END_STREAM] {
+        slow.read_exact(&mut head)
+            .expect("the client stays connected");
+        let len = u32::from_be_bytes([0, head[0], head[1], head[2]]);
+        received += std::io::copy(&mut (&slow).take(len.into()), &mut std::io::sink()).unwrap();
+        // About 2 MB a second.
+        std::thread::sleep(std::time::Duration::from_micros(u64::from(len) / 2));
+    }
+    assert!(received > 9_000_000);
 }
 
 #[tokio::test]

@@ -10,11 +10,12 @@
 //! they reserve their memory first. The limit can be exceeded by one list that needs more than half of it, and by the single objects and
 //! stream messages that are being produced.
 //!
-//! If responses wait for longer than [`WAIT_MAX`], the clients with the most unread bytes are disconnected.
+//! If a response waits for longer than [`WAIT_MAX`], the other clients with the most unread bytes are disconnected. A client that delays
+//! only its own responses stays connected, however long it takes to read them.
 
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -129,27 +130,33 @@ impl Clients {
                 () = fallen => {}
                 () = received => {}
                 () = sleep_until(check_at) => {
-                    self.close_unread();
+                    self.close_unread(client);
                     check_at = Instant::now() + CHECK_EVERY;
                 }
             }
         }
     }
 
-    /// If unread responses take half of the memory, disconnects the clients with the most, until the others take less than a quarter.
-    /// Spares clients that have had less than [`WAIT_MAX`] to read.
-    fn close_unread(&self) {
-        if !self.0.unread.is_check_due() {
+    /// If the unread responses of other clients than `waiting` take half of the memory, disconnects those with the most, until the rest
+    /// takes less than a quarter. Spares clients that have had less than [`WAIT_MAX`] to read.
+    fn close_unread(&self, waiting: &Client) {
+        let (all, max) = (
+            self.0.unread.bytes.load(Ordering::Relaxed),
+            self.0.unread.max,
+        );
+        // First, so that a client that waits for itself does not take the turn of a client that waits for it.
+        let of_others = all.saturating_sub(waiting.state().unread);
+        if of_others < max / 2 || !self.0.unread.is_check_due() {
             return;
         }
         let mut clients: Vec<_> = self
             .readers()
             .iter()
+            .filter(|client| !Arc::ptr_eq(&client.0, &waiting.0))
             .map(|client| (client.state().unread, client.clone()))
             .collect();
         let total =
             |clients: &[(usize, Client)]| clients.iter().map(|(unread, _)| unread).sum::<usize>();
-        let max = self.0.unread.max;
         if total(&clients) < max / 2 {
             return;
         }

@@ -32,6 +32,7 @@ use store_objects::{IdSource, Orchestration, StoreObject};
 use self::failure::{cannot, refused};
 use self::findings::Findings;
 use self::staged::Staged;
+pub(super) use self::staged::check_no_restore;
 use self::worker_directory::{WorkerDirectory, check_not_interrupted, kept_as};
 use super::error::RunError;
 use super::import_options::Import;

@@ -61,7 +61,7 @@ pub fn run_with(settings: &Settings) -> Result<(), RunError> {
 
 /// Goes through the phases, until a signal or an error ends the process.
 fn serve(settings: &Settings) -> Result<(), RunError> {
-    settings.options.state_dir()?;
+    import::check_no_restore(&settings.options.state_dir()?)?;
     docker_socket::check_inherited(settings, &settings.options.listen()?)?;
     open_files::raise_limit();
     let lasting = runtime(Builder::new_multi_thread())?;

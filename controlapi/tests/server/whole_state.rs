@@ -198,3 +198,42 @@ async fn stated_restore_fills_only_an_empty_directory() {
     assert!(again.contains("is not empty"), "{again}");
     assert_eq!(Server::start(new.path()).await.configs().await, ["kept"]);
 }
+
+/// Regression: the state was written beside the directory, and then renamed. That fails for a mount point.
+#[tokio::test]
+async fn stated_restore_keeps_an_existing_directory_and_writes_nothing_beside_it() {
+    use std::fs;
+    use std::os::unix::fs::MetadataExt as _;
+
+    let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (mut server, file) = (Server::start(old.path()).await, old.path().join("backup"));
+    server.create_config("kept", 10).await;
+    fs::write(&file, server.save().await.0.concat()).unwrap();
+    let (state, socket) = (
+        new.path().join("state"),
+        control_testing::socket_in(new.path()),
+    );
+    // A restore that was killed has left its directory.
+    for name in ["lost+found", "restoring/log"] {
+        fs::create_dir_all(state.join(name)).unwrap();
+    }
+    let started = String::from_utf8(control_testing::run(&state, &socket).stderr).unwrap();
+    assert!(started.contains("run `stated restore` again"), "{started}");
+
+    let identity = || {
+        (
+            state.metadata().unwrap().ino(),
+            new.path().metadata().unwrap().modified().unwrap(),
+        )
+    };
+    let before = identity();
+    let restored = control_testing::command(&state, &socket)
+        .arg("restore")
+        .arg(&file)
+        .output()
+        .unwrap();
+    assert!(restored.status.success(), "{restored:?}");
+    assert_eq!(identity(), before);
+    assert!(state.join("lost+found").exists() && !state.join("restoring").exists());
+    assert_eq!(Server::start(new.path()).await.configs().await, ["kept"]);
+}

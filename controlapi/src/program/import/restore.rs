@@ -11,7 +11,7 @@ use store_core::Store;
 use store_objects::Orchestration;
 
 use super::failure::refused;
-use super::staged::{Staged, free_place, resolved};
+use super::staged::{Staged, free_place_for_restore, resolved};
 use crate::program::error::RunError;
 use crate::program::settings::Settings;
 use crate::program::unlock;
@@ -30,7 +30,7 @@ pub(super) fn write(settings: &Settings, backup: &Path) -> Result<String, RunErr
             backup.display()
         )));
     }
-    let target = Staged::new(&free_place(&state_dir, backup)?)?;
+    let target = Staged::for_restore(&free_place_for_restore(&state_dir, backup)?)?;
     let journal = unlock::open(target.path(), key.as_ref())
         .and_then(|vault| Journal::in_vault(vault, JournalOptions::default()));
     let journal = Arc::new(journal.map_err(refused)?.bootstrap_from(backup));

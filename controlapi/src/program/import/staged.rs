@@ -1,5 +1,9 @@
 //! A directory that is filled under a temporary name beside its place, and then gets that place in one step.
+//!
+//! A restore into an existing directory cannot do that, because the directory may be a mount point, or its parent may not be writable. It
+//! fills a subdirectory, and moves the content up. No server starts while that subdirectory exists.
 
+use std::cell::Cell;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, chown};
@@ -11,10 +15,15 @@ use super::failure::{cannot, refused};
 use crate::program::error::RunError;
 use crate::program::swarm::is_former_state;
 
+/// The name of the subdirectory that a restore fills.
+const WITHIN: &str = "restoring";
+
 /// Dropping it removes the directory, unless it has its place.
 pub(super) struct Staged {
     path: PathBuf,
     place: PathBuf,
+    /// Set once a part of the state may be in its place. After an error, the subdirectory must then stay.
+    is_moving: Cell<bool>,
     /// Keeps other imports out.
     _lock: File,
 }
@@ -22,7 +31,19 @@ pub(super) struct Staged {
 impl Staged {
     /// Begins a directory for `place`. Removes what an import that was killed has left there.
     pub(super) fn new(place: &Path) -> Result<Self, RunError> {
-        let path = staged_as(place);
+        Self::at(staged_as(place), place)
+    }
+
+    /// Like [`Self::new`], but within `place` if that exists.
+    pub(super) fn for_restore(place: &Path) -> Result<Self, RunError> {
+        if place.exists() {
+            Self::at(place.join(WITHIN), place)
+        } else {
+            Self::new(place)
+        }
+    }
+
+    fn at(path: PathBuf, place: &Path) -> Result<Self, RunError> {
         let lock = create_dir(&path).and_then(|()| File::open(&path));
         let lock = lock.map_err(cannot("create", &path))?;
         if lock.try_lock().is_err() {
@@ -35,6 +56,7 @@ impl Staged {
         Ok(Self {
             path,
             place: place.to_owned(),
+            is_moving: Cell::new(false),
             _lock: lock,
         })
     }
@@ -46,6 +68,9 @@ impl Staged {
     /// Gives the directory its place, durably. If it replaces an empty directory, it gets the owner of that. States that `docker swarm
     /// leave` has moved aside in there move beside it.
     pub(super) fn commit(&self) -> Result<(), RunError> {
+        if self.path.starts_with(&self.place) {
+            return self.move_up().map_err(cannot("fill", &self.place));
+        }
         let rename = || {
             if let Ok(empty) = fs::metadata(&self.place) {
                 give(&self.path, empty.uid(), empty.gid())?;
@@ -73,10 +98,35 @@ impl Staged {
             _ => cannot("create", &self.place)(error),
         })
     }
+
+    fn move_up(&self) -> io::Result<()> {
+        let owner = fs::metadata(&self.place)?;
+        give(&self.path, owner.uid(), owner.gid())?;
+        let entries = fs::read_dir(&self.path)?.collect::<io::Result<Vec<_>>>()?;
+        if entries
+            .iter()
+            .any(|entry| self.place.join(entry.file_name()).exists())
+        {
+            return Err(io::Error::other(
+                "another program has written a state there meanwhile",
+            ));
+        }
+        self.is_moving.set(true);
+        for entry in entries {
+            fs::rename(entry.path(), self.place.join(entry.file_name()))?;
+        }
+        // Everything is in its place before a server may start.
+        flush_dir(&self.place)?;
+        fs::remove_dir(&self.path)?;
+        flush_dir(&self.place)
+    }
 }
 
 impl Drop for Staged {
     fn drop(&mut self) {
+        if self.is_moving.get() {
+            return;
+        }
         // Fails after a commit. Otherwise the next import removes what is left.
         let _ = fs::remove_dir_all(&self.path);
     }
@@ -89,9 +139,38 @@ pub(super) fn staged_as(place: &Path) -> PathBuf {
 
 /// Returns the real path for a state directory. It must lie outside the swarm's directory `source`, and contain at most former states.
 pub(super) fn free_place(place: &Path, source: &Path) -> Result<PathBuf, RunError> {
+    place_with_only(place, source, is_former_state)
+}
+
+/// Like [`free_place`], for [`Staged::for_restore`].
+pub(super) fn free_place_for_restore(place: &Path, source: &Path) -> Result<PathBuf, RunError> {
+    place_with_only(place, source, |entry| {
+        is_former_state(entry)
+            || ["lost+found", WITHIN]
+                .iter()
+                .any(|name| entry.file_name() == *name)
+    })
+}
+
+/// Fails if a restore into the state directory has not ended. The directory may then have only a part of the state.
+pub(in crate::program) fn check_no_restore(state_dir: &Path) -> Result<(), RunError> {
+    if !state_dir.join(WITHIN).exists() {
+        return Ok(());
+    }
+    Err(RunError::Restore(format!(
+        "{} has the unfinished work of a restore; wait for it, or run `stated restore` again, or empty the directory",
+        state_dir.display()
+    )))
+}
+
+fn place_with_only(
+    place: &Path,
+    source: &Path,
+    may_stay: fn(&fs::DirEntry) -> bool,
+) -> Result<PathBuf, RunError> {
     let real = resolved(place).map_err(cannot("use", place))?;
     let problem = match fs::read_dir(&real)
-        .map(|mut entries| entries.find(|entry| !entry.as_ref().is_ok_and(is_former_state)))
+        .map(|mut entries| entries.find(|entry| !entry.as_ref().is_ok_and(may_stay)))
     {
         _ if real.starts_with(source) => "lies in the swarm's directory; choose",
         Ok(Some(_)) => "is not empty; move it away if you no longer need its cluster, or choose",

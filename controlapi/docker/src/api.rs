@@ -56,6 +56,16 @@ pub struct DockerApi {
     events: RecentEvents,
     before_confirmation: unlock_key::BeforeConfirmation,
     changes: Option<mpsc::Sender<(Change, Reply)>>,
+    warning: Option<Warning>,
+}
+
+/// Returns the current warning of the server, for `docker info`.
+struct Warning(Box<dyn Fn() -> Option<String> + Send + Sync>);
+
+impl std::fmt::Debug for Warning {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Warning").finish_non_exhaustive()
+    }
 }
 
 impl DockerApi {
@@ -70,6 +80,7 @@ impl DockerApi {
             events: RecentEvents::default(),
             before_confirmation: Arc::default(),
             changes: None,
+            warning: None,
         }
     }
 
@@ -98,7 +109,19 @@ impl DockerApi {
             events: self.events.clone(),
             before_confirmation: Arc::default(),
             changes: self.changes.clone(),
+            warning: None,
         }
+    }
+
+    /// Lets `docker info` show what a function returns.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_warning(
+        mut self,
+        warning: impl Fn() -> Option<String> + Send + Sync + 'static,
+    ) -> Self {
+        self.warning = Some(Warning(Box::new(warning)));
+        self
     }
 
     /// Ends all streams of events.
@@ -190,7 +213,12 @@ impl DockerApi {
         Ok(match (method, path) {
             ("GET" | "HEAD", ["_ping"]) => system::ping(call, node.is_some()).boxed(),
             ("GET", ["version"]) => system::version(call).boxed(),
-            ("GET", ["info"]) => system::info(call, node).boxed(),
+            ("GET", ["info"]) => system::info(
+                call,
+                node,
+                self.warning.as_ref().and_then(|warning| warning.0()),
+            )
+            .boxed(),
             ("GET", ["events"]) => events::follow(call, &self.events).boxed(),
 
             ("POST", ["swarm", verb @ ("init" | "join" | "leave")]) => {

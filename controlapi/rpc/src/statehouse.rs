@@ -19,6 +19,10 @@ pub const FLUSH_OVERDUE_HEADER: &str = "statehouse-flush-overdue";
 /// Header of the response to `Status`, once for each member that has no vote. Its value is the member's `id`.
 pub const NON_VOTER_HEADER: &str = "statehouse-non-voter";
 
+/// Header of the response to `Status` while the state of that manager exceeds its quota. Its value is a warning for the operator.
+#[doc(hidden)]
+pub const QUOTA_HEADER: &str = "statehouse-over-quota";
+
 /// Header of `Store.Restore` and `Backup.Check`. In a request, with any value, it asks what the restore stops. The response then has it
 /// with one line of UTF-8 for each warning, and up to 1 MiB. It is empty if there are no warnings. Release 0.2.6 ignores it.
 pub const WARNINGS_HEADER: &str = "statehouse-warnings-bin";

@@ -151,11 +151,17 @@ impl Translator {
         node: String,
         version: u64,
         demotion: Option<Demotion>,
+        warning: impl Fn() -> Option<String> + Send + Sync + 'static,
         ended: &Shutdown,
     ) -> mpsc::Receiver<DuplexStream> {
         let (grpc, in_memory) = mpsc::channel(1);
         let backend = Arc::new(Backend {
-            api: self.backend.borrow().api.for_node(Some(node)),
+            api: self
+                .backend
+                .borrow()
+                .api
+                .for_node(Some(node))
+                .with_warning(warning),
             demotion,
             grpc,
             ended: ended.clone(),

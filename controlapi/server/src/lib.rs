@@ -244,7 +244,9 @@ async fn serving(
     let limits = limits.clients;
     let (node, own) = (cluster.node(), Some(demotion.clone()));
     let version = store.view().version().get();
-    let in_memory = docker.map(|docker| docker.attach(node, version, own, &shutdown));
+    let watched = store.downgrade();
+    let warning = move || controlapi_services::store::quota_warning(&watched()?);
+    let in_memory = docker.map(|docker| docker.attach(node, version, own, warning, &shutdown));
     let own_health = HealthServer::new(HealthService::new(shutdown));
 
     let connections = listeners::connections(local, secured, in_memory, &limits)?;

@@ -18,8 +18,8 @@ use tonic::{Request, Response, Status, Streaming};
 
 use control_rpc::statehouse::store_server::Store as StoreRpc;
 use control_rpc::statehouse::{
-    DigestRequest, DigestResponse, FLUSH_OVERDUE_HEADER, NON_VOTER_HEADER, RestoreRequest,
-    RestoreResponse, SaveRequest, SaveResponse, StatusRequest, StatusResponse,
+    DigestRequest, DigestResponse, FLUSH_OVERDUE_HEADER, NON_VOTER_HEADER, QUOTA_HEADER,
+    RestoreRequest, RestoreResponse, SaveRequest, SaveResponse, StatusRequest, StatusResponse,
 };
 
 pub use self::backup::BackupService;
@@ -57,6 +57,9 @@ impl StoreRpc for StoreService {
             if let (false, Ok(id)) = (member.is_voter, member.node.parse()) {
                 response.metadata_mut().append(NON_VOTER_HEADER, id);
             }
+        }
+        if let Some(Ok(warning)) = quota_warning(&self.store).map(|text| text.parse()) {
+            response.metadata_mut().insert(QUOTA_HEADER, warning);
         }
         Ok(response)
     }
@@ -103,4 +106,19 @@ impl StoreRpc for StoreService {
             }
         }))
     }
+}
+
+/// Returns what to tell the operator if the state exceeds its quota. The manager's own work, such as scaling, is never refused.
+#[doc(hidden)]
+#[must_use]
+pub fn quota_warning(store: &Store<Orchestration>) -> Option<String> {
+    let stats = store.stats();
+    let (size, quota) = stats
+        .state_bytes
+        .zip(stats.quota)
+        .filter(|(size, quota)| size > quota)?;
+    Some(format!(
+        "the state has {size} bytes, and exceeds its quota of {quota} bytes, so no object can be created, and the managers may run out of \
+         memory; scale services down, remove objects, or raise --quota-mib"
+    ))
 }

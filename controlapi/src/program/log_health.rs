@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use controlapi_manager::cluster::{Cluster, Leader};
+use controlapi_services::store::quota_warning;
 use proposer::AbortReason;
 use store_core::Store;
 use store_objects::Orchestration;
@@ -50,13 +51,15 @@ pub(super) async fn failure(
     }
 }
 
-/// Reacts to a disk that hangs, and to a transaction that blocks all others. Run it on a thread that transactions cannot block.
+/// Reacts to a disk that hangs, to a state above its quota, and to a transaction that blocks all others. Run it on a thread that
+/// transactions cannot block.
 pub(super) async fn watch_for_stalls(
     store: &Store<Orchestration>,
     cluster: &Cluster,
 ) -> Infallible {
     tokio::select! {
         never = log_hanging_disk(store, cluster) => never,
+        never = log_quota(store) => never,
         never = step_down_when_wedged(store, cluster) => never,
     }
 }
@@ -80,6 +83,21 @@ async fn log_hanging_disk(store: &Store<Orchestration>, cluster: &Cluster) -> In
             }
             _ => {}
         }
+    }
+}
+
+/// Logs when the state exceeds its quota, and when it no longer does.
+async fn log_quota(store: &Store<Orchestration>) -> Infallible {
+    let mut is_logged = false;
+    loop {
+        sleep(ASK_EVERY).await;
+        let warning = quota_warning(store);
+        match &warning {
+            Some(warning) if !is_logged => tracing::warn!("{warning}"),
+            None if is_logged => tracing::info!("the state is within its quota again"),
+            _ => {}
+        }
+        is_logged = warning.is_some();
     }
 }
 

@@ -2,7 +2,7 @@
 
 use control_rpc::Freshness;
 use control_rpc::statehouse::{
-    FLUSH_OVERDUE_HEADER, Member, NON_VOTER_HEADER, StatusRequest, StatusResponse,
+    FLUSH_OVERDUE_HEADER, Member, NON_VOTER_HEADER, QUOTA_HEADER, StatusRequest, StatusResponse,
 };
 use serde::Serialize;
 
@@ -82,6 +82,9 @@ impl Status {
                     member.id, status.digest_version
                 ))?;
             }
+        }
+        if let Some(Ok(warning)) = headers.get(QUOTA_HEADER).map(|it| it.to_str()) {
+            session.note(warning)?;
         }
         if differ(&status.members) {
             session.note(&format!(

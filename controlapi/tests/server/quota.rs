@@ -1,5 +1,7 @@
 //! `--quota-mib`: beyond the quota, clients cannot create objects, and all else goes on.
 
+use control_rpc::statehouse::store_client::StoreClient;
+use control_rpc::statehouse::{QUOTA_HEADER, StatusRequest};
 use control_testing::docker::{Server, service};
 use control_testing::{create_config, until};
 use serde_json::json;
@@ -45,4 +47,38 @@ async fn only_the_creations_of_clients_are_refused() {
         assert_eq!(api.open(call, "").0, 204);
     }
     assert_eq!(create(), 201);
+}
+
+/// Regression: scaling took the state to sixteen times its quota, and only the metrics showed it.
+#[tokio::test]
+async fn a_state_above_its_quota_is_reported_until_it_shrinks() {
+    const WARNING: &str = "exceeds its quota of 1048576 bytes";
+    let server = Server::start(&["--quota-mib=1"]);
+    let (api, mut store) = (&server.api, StoreClient::new(server.stated.channel().await));
+    let mut reports = async || {
+        let status = store.status(StatusRequest {}).await.unwrap();
+        let header = status
+            .metadata()
+            .get(QUOTA_HEADER)
+            .map(|it| it.to_str().unwrap().to_owned());
+        [
+            header.unwrap_or_default(),
+            api.get("/info")["Warnings"].to_string(),
+        ]
+        .map(|text| text.contains(WARNING))
+    };
+    api.post("/services/create", &service("web"));
+    assert_eq!(reports().await, [false; 2]);
+    api.update("/services/web", |spec| {
+        spec["TaskTemplate"]["ContainerSpec"]["Env"] =
+            json!([format!("LARGE={}", "x".repeat(100_000))]);
+        spec["Mode"] = json!({ "Replicated": { "Replicas": 20 } });
+    });
+    until("the log warns", async || {
+        server.stated.logged().contains(WARNING)
+    })
+    .await;
+    assert_eq!(reports().await, [true; 2]);
+    assert_eq!(api.open("DELETE /services/web", "").0, 200);
+    until("the warnings end", async || reports().await == [false; 2]).await;
 }

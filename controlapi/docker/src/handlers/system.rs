@@ -78,7 +78,11 @@ pub(crate) async fn version(call: Call<'_>) -> Result<Response> {
 }
 
 /// `manager` is `None` while the server manages no cluster. The engine's part about swarms then stays as it is.
-pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Response> {
+pub(crate) async fn info(
+    call: Call<'_>,
+    manager: Option<&str>,
+    warning: Option<String>,
+) -> Result<Response> {
     let mut problem = None;
     let (cluster, machines) = match manager {
         None => (None, Vec::new()),
@@ -91,7 +95,8 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
             }
         },
     };
-    let awaited = rotation::warnings(cluster.as_ref(), &machines);
+    let mut warnings = rotation::warnings(cluster.as_ref(), &machines);
+    warnings.extend(warning.map(|text| format!("WARNING: {text}")));
     let own_id = manager.unwrap_or_default();
     let own = machines.iter().position(|machine| machine.has(own_id));
     let engine_problem = own.and_then(|index| machines[index].engine_problem());
@@ -121,11 +126,11 @@ pub(crate) async fn info(call: Call<'_>, manager: Option<&str>) -> Result<Respon
             info["Swarm"]["Error"] = problem.into();
         }
     }
-    if !awaited.is_empty() {
+    if !warnings.is_empty() {
         let others = info["Warnings"].as_array().cloned().unwrap_or_default();
         let all = others
             .into_iter()
-            .chain(awaited.into_iter().map(Value::from));
+            .chain(warnings.into_iter().map(Value::from));
         info["Warnings"] = all.collect();
     }
     // Without a leader, Docker names the managers that it knows, but does not count them.

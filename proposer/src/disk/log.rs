@@ -204,6 +204,10 @@ impl Log {
 
     /// Adds an entry to the group.
     pub(crate) fn append(&mut self, proposal: &Proposal) -> io::Result<()> {
+        debug_assert!(
+            self.position.accepted.is_continued_by(proposal.id),
+            "a journal has only entries that continue it"
+        );
         let payload = |out: &mut Vec<u8>| {
             reserve_record(out, proposal.payload.encoded_len());
             proposal.payload.encode(out);
@@ -234,6 +238,7 @@ impl Log {
 
     /// Records a new leadership, durably.
     pub(crate) fn lead(&mut self, term: Term) -> io::Result<()> {
+        debug_assert!(term > self.position.led, "a journal leads each term once");
         let position = LogPosition {
             term,
             ..self.position.accepted

@@ -102,6 +102,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         schema_histories()?,
         commands()?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
+        cluster_events()?,
         operator()?,
         large_restore()?,
         sick_machines(DEBUG)?,
@@ -135,11 +136,18 @@ pub(super) fn updates(filter: &str) -> Result<Check> {
     Ok(Check::new("updates", Unit::Seed, 2, [command]))
 }
 
+/// Optimizing this one crate makes a seed three times as fast. The other packages only select features, as in `STORE_CORE`.
+const CLUSTER: &str =
+    "-p proposer-raft -p statectl -p xtask --config profile.dev.package.proposer-raft.opt-level=1";
+
 pub(super) fn cluster() -> Result<Check> {
-    // Optimizing this one crate makes a seed three times as fast. The other packages only select features, as in `STORE_CORE`.
-    let build = "-p proposer-raft -p statectl -p xtask --config profile.dev.package.proposer-raft.opt-level=1";
-    let command = tests(build, "--lib", "simulation::")?;
+    let command = tests(CLUSTER, "--lib", "simulation::")?;
     Ok(Check::new("cluster", Unit::Seed, 6, [command]))
+}
+
+fn cluster_events() -> Result<Check> {
+    let command = tests(CLUSTER, "--lib", "each_kind_of_event_occurs --ignored")?;
+    Ok(Check::new("cluster events", Unit::Once, 0, [command]))
 }
 
 /// Returns the simulations of power losses in one test program, or in all.

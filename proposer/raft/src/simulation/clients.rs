@@ -51,9 +51,9 @@ pub(super) enum Outcome {
 /// The number of writes with each outcome.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Writes {
-    committed: usize,
-    aborted: usize,
-    unknown: usize,
+    pub(super) committed: usize,
+    pub(super) aborted: usize,
+    pub(super) unknown: usize,
 }
 
 impl Shared {

@@ -27,6 +27,8 @@
 //! - writes that time out behind a disk that hangs never undo each other;
 //! - the cluster makes progress, and all members have the same state.
 //!
+//! Debug assertions in `storage` check the log from inside, for example that votes only grow and that nothing committed is truncated.
+//!
 //! In every third seed, each start of a member has another election timeout.
 //!
 //! `world/leadership.rs` has a simulation of its own, with the rules for stalling disks, handovers, leases and reads. A third one
@@ -46,6 +48,7 @@ mod watcher;
 mod world;
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 
 use proposer::testing::for_each_seed;
 use tokio::runtime::Builder;
@@ -94,6 +97,22 @@ fn survive(seeds: u64) {
     for_each_seed(command, seeds, |seed| {
         println!("{seed}: {:?}", run(seed, World::run));
     });
+}
+
+/// A rule proves nothing if no run reaches it. The seeds are fixed, so that only a change of the code can fail this.
+#[test]
+#[ignore = "takes long: cargo xtask ci ignored"]
+fn each_kind_of_event_occurs() {
+    let mut events = BTreeMap::<_, bool>::new();
+    for seed in 0..8 {
+        for (kind, has_occurred) in run(seed, World::run).events() {
+            *events.entry(kind).or_default() |= has_occurred;
+        }
+        if events.values().all(|has_occurred| *has_occurred) {
+            return;
+        }
+    }
+    panic!("some kinds of events never occur: {events:#?}");
 }
 
 #[test]

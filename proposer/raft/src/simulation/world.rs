@@ -53,6 +53,20 @@ pub(super) struct Tally {
     hash: u64,
 }
 
+impl Tally {
+    /// Returns each kind of event, and whether it has occurred.
+    pub(super) fn events(&self) -> [(&'static str, bool); 6] {
+        [
+            ("a committed write", self.writes.committed > 0),
+            ("an aborted write", self.writes.aborted > 0),
+            ("a write with an unknown outcome", self.writes.unknown > 0),
+            ("a watch that resumes", self.resumed > 0),
+            ("a second term", self.terms > 1),
+            ("a skipped proposal", self.skipped > 0),
+        ]
+    }
+}
+
 pub(super) struct World {
     random: Random,
     network: InProcess,

@@ -41,6 +41,8 @@ pub(crate) struct LogStore {
     newest: Arc<Mutex<Newest>>,
     /// Encoded size of the entries appended since the committed position was saved.
     appended_bytes: usize,
+    /// The last entry that is known to be committed. Only debug assertions read it.
+    committed: Option<LogId>,
 }
 
 /// The newest entries of the log, each with its encoded size.
@@ -61,6 +63,7 @@ impl LogStore {
             shared,
             newest: Arc::new(Mutex::new(newest)),
             appended_bytes: 0,
+            committed: None,
         }
     }
 
@@ -205,6 +208,10 @@ impl RaftLogStorage<Types> for LogStore {
         // openraft stands still during this call, and a new leader must send heartbeats at once. Raft needs only the term and the
         // candidate on disk, not that the candidate has won. No entry was appended since they were stored.
         let stored = self.read_vote().await?;
+        debug_assert!(
+            stored <= Some(*vote),
+            "votes only grow, but {vote} follows {stored:?}"
+        );
         if vote.committed && stored.is_some_and(|stored| stored.leader_id == vote.leader_id) {
             return self.log.queue_vote(&encoded);
         }
@@ -216,6 +223,11 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
+        let before = std::mem::replace(&mut self.committed, committed);
+        debug_assert!(
+            before <= committed,
+            "the committed position only grows, but {committed:?} follows {before:?}"
+        );
         // A lone member applies its whole log before it leads. But openraft reads all entries after the saved position at once.
         if self.shared.is_alone() && self.appended_bytes < MEMORY_BYTES_MAX {
             return Ok(());
@@ -228,7 +240,9 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         let committed = self.log.committed();
-        committed.map_or(Ok(None), |committed| Decoder(&committed).log_id())
+        let stored = committed.map_or(Ok(None), |committed| Decoder(&committed).log_id())?;
+        self.committed = self.committed.max(stored);
+        Ok(stored)
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
@@ -239,6 +253,11 @@ impl RaftLogStorage<Types> for LogStore {
         let (mut encoded, mut largest, mut before_oversized) = (Vec::new(), 0, 0);
         let mut newest = lock(&self.newest);
         for entry in entries {
+            debug_assert!(
+                self.committed < Some(entry.log_id),
+                "{} would replace a committed entry",
+                entry.log_id
+            );
             self.shared.peers.hold(Some(entry.log_id));
             encoded.push(encode(&entry));
             let len = encoded.last().map_or(0, |entry| entry.payload.len());
@@ -276,9 +295,13 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        let last = last
-            .map(|last| last.index)
-            .min(self.log.last().map(|last| last.index));
+        let end = self.log.last().map(|last| last.index);
+        let last = last.map(|last| last.index).min(end);
+        let committed = self.committed.map(|committed| committed.index).min(end);
+        debug_assert!(
+            last >= committed,
+            "nothing committed is truncated, but {committed:?} lies after {last:?}"
+        );
         self.log.truncate_after(last)?;
         let mut newest = lock(&self.newest);
         let kept = newest

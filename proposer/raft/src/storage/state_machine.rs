@@ -122,6 +122,12 @@ impl StateMachine {
 
     /// Applies entries of which all or none take long. Such an entry never begins a term: a leader's first entry is blank.
     async fn apply_run(&mut self, entries: Vec<Entry>) -> io::Result<()> {
+        debug_assert!(
+            (self.next_index()..)
+                .zip(&entries)
+                .all(|(next, entry)| entry.log_id.index == next),
+            "each entry is applied once"
+        );
         let Some(last) = entries
             .last()
             .filter(|last| self.takes_long(last))
@@ -143,6 +149,11 @@ impl StateMachine {
 
     /// Records that an entry with a group of this size is applied.
     pub(crate) fn pass(&mut self, entry: LogId, bytes: usize) {
+        debug_assert!(
+            self.applied <= Some(entry),
+            "entries are applied in order, but {entry} follows {:?}",
+            self.applied
+        );
         self.applied = Some(entry);
         self.growth.count(bytes);
     }

@@ -273,6 +273,12 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         replacement: "if !BUG { peers.note_reconnected(peer, since); }",
     },
     Edit {
+        what: "a follower truncates one entry too many",
+        file: "proposer/raft/src/storage/log_store.rs",
+        original: "let last = last.map(|last| last.index).min(end);",
+        replacement: "let last = last.map(|last| last.index - u64::from(BUG && last.index > 0 && Some(last.index) < end)).min(end);",
+    },
+    Edit {
         what: "each vote opens a connection of its own",
         file: "proposer/raft/src/member/protocol/client.rs",
         original: "let request = Frame::new(kind, |out| encode_vote_request(request, out));",

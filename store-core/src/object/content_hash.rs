@@ -16,6 +16,7 @@ use crate::object::fnv;
 type Hashed<T = u128> = Result<T, Error>;
 
 /// Returns the hash of an object. `None` if serde cannot serialize it.
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 pub fn content_hash(object: &impl Serialize) -> Option<u128> {
     object.serialize(Hasher).ok()
 }

@@ -1,4 +1,28 @@
+//! [Differences]: crate#in-the-repository
+//! [Operating]: crate#in-the-repository
+//! [Recovery]: crate#in-the-repository
+//! [Upgrades]: crate#in-the-repository
+//! [`CaService`]: CaService
+//! [`ControlService`]: ControlService
+//! [`HealthService`]: HealthService
+//! [`NodeCaService`]: NodeCaService
+//! [`WatchService`]: WatchService
+//! [`control_core`]: control_core
+//! [`control_rpc::defaults`]: control_rpc::defaults
+//! [`control_rpc`]: control_rpc
+//! [`server::serve`]: server::serve
+//! [`validate`]: validate
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/differences.md`
+//! - `docs/operating.md`
+//! - `docs/recovery.md`
+//! - `docs/upgrades.md`
 
 pub mod server;
 

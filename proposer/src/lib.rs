@@ -1,4 +1,39 @@
+//! [Writing a proposer]: crate#in-the-repository
+//! [Journal]: crate#in-the-repository
+//! [Formats]: crate#in-the-repository
+//! [`AnyProposer`]: AnyProposer
+//! [`Cluster`]: Cluster
+//! [`Epoch`]: Epoch
+//! [`Faulty`]: Faulty
+//! [`Follower`]: Follower
+//! [`Incarnation`]: Incarnation
+//! [`Journal::bootstrap_from`]: Journal::bootstrap_from
+//! [`Journal::set_key`]: Journal::set_key
+//! [`JournalStats::failure`]: JournalStats::failure
+//! [`Journal`]: Journal
+//! [`Loopback`]: Loopback
+//! [`Outcome`]: Outcome
+//! [`Payload`]: Payload
+//! [`ProposalId`]: ProposalId
+//! [`Proposal`]: Proposal
+//! [`Proposer::overdue_flush`]: Proposer::overdue_flush
+//! [`Proposer`]: Proposer
+//! [`Quorum`]: Quorum
+//! [`Replica`]: Replica
+//! [`StartError`]: StartError
+//! [`Term`]: Term
+//! [`Version`]: Version
+//! [`Wrapped`]: Wrapped
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/formats.md`
+//! - `docs/journal.md`
+//! - `store-core/guides/writing_a_proposer.md`
 
 mod version;
 

@@ -13,7 +13,7 @@
 /// Declares the module of a guide.
 ///
 /// The links in a guide name targets that its last lines define, for readers on GitHub. The definitions here come first, so they
-/// take precedence in the documentation. `cargo xtask tidy` reports a missing one.
+/// take precedence in the documentation. `cargo xtask ci doc` reports a missing one.
 macro_rules! guide {
     ($name:ident, $file:literal) => {
         /// [CreateError]: crate::CreateError
@@ -50,6 +50,13 @@ macro_rules! guide {
         /// [own control plane]: crate::guides::own_control_plane
         /// [proposer::Follower]: proposer::Follower
         /// [proposer::Proposer]: proposer::Proposer
+        /// [`store-objects`]: crate#in-the-repository
+        /// [tutorial]: crate#in-the-repository
+        /// [Upgrades]: crate#in-the-repository
+        /// [some exceptions]: crate#in-the-repository
+        /// [Benchmarks]: crate#in-the-repository
+        /// [exact]: derive@crate::Object#exact-tables
+        /// [quota]: crate#in-the-repository
         ///
         #[doc = include_str!($file)]
         pub mod $name {}

@@ -6,8 +6,70 @@
 //! [go-memdb]: guides::from_go_memdb
 //! [statedb]: guides::from_statedb
 //! [SwarmKit]: guides::from_swarmkit
+//! [`statehouse`]: crate#in-the-repository
+//! [`#[derive(Object)]`]: derive@crate::Object
+//! [`Expires`]: Expires
+//! [`Followed`]: Followed
+//! [`Index::with`]: Index::with
+//! [`Index`]: Index
+//! [`Object`]: trait@Object
+//! [`Position`]: Position
+//! [`Query`]: Query
+//! [`Read::dangling_references`]: Read::dangling_references
+//! [`Read::memory`]: Read::memory
+//! [`Read::page_after`]: Read::page_after
+//! [`Read::page_by_index`]: Read::page_by_index
+//! [`Read`]: Read
+//! [`ReferenceError`]: ReferenceError
+//! [`ResultChange`]: ResultChange
+//! [`Rules`]: Rules
+//! [`Snapshot::digest`]: Snapshot::digest
+//! [`Snapshot::has_state`]: Snapshot::has_state
+//! [`Snapshot`]: Snapshot
+//! [`Store::backup`]: Store::backup
+//! [`Store::batch`]: Store::batch
+//! [`Store::collect`]: Store::collect
+//! [`Store::delete_cascade`]: Store::delete_cascade
+//! [`Store::delete_where`]: Store::delete_where
+//! [`Store::follow`]: Store::follow
+//! [`Store::pack_history`]: Store::pack_history
+//! [`Store::restore`]: Store::restore
+//! [`Store::set_quota`]: Store::set_quota
+//! [`Store::submit`]: Store::submit
+//! [`Store::update_async`]: Store::update_async
+//! [`Store::update_in_new_epoch`]: Store::update_in_new_epoch
+//! [`Store::update`]: Store::update
+//! [`Store::view_and_watch`]: Store::view_and_watch
+//! [`Store::view_latest`]: Store::view_latest
+//! [`Store::view`]: Store::view
+//! [`Store::wait_for`]: Store::wait_for
+//! [`Store::watch_from`]: Store::watch_from
+//! [`Store::watch`]: Store::watch
+//! [`StoreOptions::history_changes_max`]: StoreOptions::history_changes_max
+//! [`StoreOptions::in_flight_max`]: StoreOptions::in_flight_max
+//! [`Subscription::progress`]: Subscription::progress
+//! [`Subscription`]: Subscription
+//! [`Table`]: Table
+//! [`Watch`]: Watch
+//! [`WriteTx::delete_cascade_portion`]: WriteTx::delete_cascade_portion
+//! [`WriteTx::delete_portion`]: WriteTx::delete_portion
+//! [`WriteTx::now`]: WriteTx::now
+//! [`WriteTx`]: WriteTx
+//! [`check_backup`]: check_backup
+//! [`plumbing`]: plumbing
+//! [`schema!`]: schema!
 //!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/benchmarks.md`
+//! - `docs/limits.md`
+//! - `store-core/service/README.md`
+//! - `store-core/statehouse/README.md`
+//! - `store-objects/README.md`
 
 #[cfg(feature = "derive")]
 pub mod guides;

@@ -1,4 +1,35 @@
+//! [Differences]: crate#in-the-repository
+//! [`Annotated`]: Annotated
+//! [`FoldedName`]: FoldedName
+//! [`IdSource`]: IdSource
+//! [`Id`]: Id
+//! [`Label`]: Label
+//! [`Orchestration`]: Orchestration
+//! [`RuleViolation`]: RuleViolation
+//! [`StoreObject`]: StoreObject
+//! [`cluster`]: cluster
+//! [`config`]: config
+//! [`extension`]: extension
+//! [`network`]: network
+//! [`node`]: node
+//! [`phrases`]: phrases
+//! [`placement`]: placement
+//! [`resource`]: resource
+//! [`secret`]: secret
+//! [`service`]: service
+//! [`task::name`]: task::name
+//! [`task`]: task
+//! [`volume`]: volume
+//! [`wire::Shared`]: wire::Shared
+//! [`wire`]: wire
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/differences.md`
 
 pub mod wire;
 

@@ -1,3 +1,26 @@
+//! [`Batch`]: Batch
+//! [`Encoded`]: Encoded
+//! [`KeyCondition`]: KeyCondition
+//! [`Lag::Block`]: Lag::Block
+//! [`Lag::Close`]: Lag::Close
+//! [`Lag::DropOldest`]: Lag::DropOldest
+//! [`Lag::Latest`]: Lag::Latest
+//! [`Lag`]: Lag
+//! [`Options`]: Options
+//! [`PublishError::Closed`]: PublishError::Closed
+//! [`Queue::deliver_to_all`]: Queue::deliver_to_all
+//! [`Queue::deliver`]: Queue::deliver
+//! [`Queue::misses`]: Queue::misses
+//! [`Queue`]: Queue
+//! [`RecvError::Closed`]: RecvError::Closed
+//! [`RecvError::Lagged`]: RecvError::Lagged
+//! [`RecvError::Panicked`]: RecvError::Panicked
+//! [`Selector`]: Selector
+//! [`Subscriber::missed`]: Subscriber::missed
+//! [`Subscriber`]: Subscriber
+//! [`TopicSet`]: TopicSet
+//! [`Topics`]: Topics
+//!
 #![doc = include_str!("../README.md")]
 
 // The vocabulary of publishers and subscribers.

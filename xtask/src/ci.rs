@@ -12,7 +12,8 @@ use crate::compat::LastRelease;
 use crate::test::STORE_CORE;
 use crate::workspace::Metadata;
 use crate::{
-    background, bench, build, codegen, compat, deny, examples, packages, smoke, test, tidy,
+    background, bench, build, codegen, compat, dead_links, deny, examples, packages, smoke, test,
+    tidy,
 };
 
 /// One check.
@@ -38,7 +39,7 @@ const STEPS: &[Step] = &[
     },
     Step {
         name: "doc",
-        run: build::docs,
+        run: || build::docs().and_then(|()| dead_links::check()),
     },
     Step {
         name: "ignored",

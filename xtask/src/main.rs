@@ -10,6 +10,7 @@ mod ci;
 mod codegen;
 mod command_line;
 mod compat;
+mod dead_links;
 mod deny;
 mod dist;
 mod examples;

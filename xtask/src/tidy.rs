@@ -29,7 +29,6 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     docs::crate_lists,
     docs::links,
     docs::plain_markdown,
-    guides::links,
     guides::programs,
 ];
 

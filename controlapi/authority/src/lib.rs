@@ -1,3 +1,6 @@
+//! [`Issuer`]: Issuer
+//! [`evaluated`]: evaluated
+//!
 #![doc = include_str!("../README.md")]
 
 mod certificate;

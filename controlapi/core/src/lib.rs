@@ -1,4 +1,18 @@
+//! [guide]: crate#in-the-repository
+//! [`CLUSTER_NAME`]: CLUSTER_NAME
+//! [`Code`]: Code
+//! [`Control`]: Control
+//! [`Manager`]: Manager
+//! [`Refusal::code`]: Refusal::code
+//! [`Refusal`]: Refusal
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `controlapi/core/guides/embedded.md`
 
 mod refusal;
 

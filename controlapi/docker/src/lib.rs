@@ -1,4 +1,12 @@
+//! [Docker socket]: crate#in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/docker.md`
 
 // Each part uses only those above it.
 mod error;

@@ -1,3 +1,7 @@
+//! [`Error`]: Error
+//! [`Swarm::is_last_file_full`]: Swarm::is_last_file_full
+//! [`Swarm::torn_bytes`]: Swarm::torn_bytes
+//!
 #![doc = include_str!("../README.md")]
 
 mod error;

@@ -1,3 +1,22 @@
+//! [`Complete`]: Complete
+//! [`Freshness`]: Freshness
+//! [`SocketAddress`]: SocketAddress
+//! [`ca_client`]: ca_client
+//! [`control_client`]: control_client
+//! [`control_server`]: control_server
+//! [`defaults`]: defaults
+//! [`dispatcher_client`]: dispatcher_client
+//! [`health_client`]: health_client
+//! [`log_broker_client`]: log_broker_client
+//! [`logs_client`]: logs_client
+//! [`machine`]: machine
+//! [`node_ca_client`]: node_ca_client
+//! [`rotation`]: rotation
+//! [`store_objects::wire`]: store_objects::wire
+//! [`text`]: text
+//! [`warnings`]: warnings
+//! [`watch_client`]: watch_client
+//!
 #![doc = include_str!("../README.md")]
 
 #[rustfmt::skip]

@@ -1,4 +1,23 @@
+//! [Differences]: crate#in-the-repository
+//! [`cluster_spec`]: cluster_spec
+//! [`config_spec`]: config_spec
+//! [`network_spec`]: network_spec
+//! [`not_found`]: not_found
+//! [`ports_free`]: ports_free
+//! [`request`]: request
+//! [`runtime_name`]: runtime_name
+//! [`secret_spec`]: secret_spec
+//! [`service_spec`]: service_spec
+//! [`volume_change`]: volume_change
+//! [`volume_spec`]: volume_spec
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/differences.md`
 
 mod address;
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The connected clients: what each of them occupies, and which of them to disconnect when there is no room for others.
 //!
-//! Every request carries its [`Client`] as an extension. Long work finds it through [`Call::current`], so that handlers do
+//! Every request carries its [`Client`] as an extension. Long work finds it through `Call::current`, so that handlers do
 //! not have to pass it on.
 
 mod admission;

@@ -1,8 +1,70 @@
+//! [Three members, your own tables]: crate::three_members
+//! [A job queue]: crate::job_queue
+//! [Recovery]: crate#in-the-repository
+//! [Operating a service]: crate#in-the-repository
+//! [`Authority`]: Authority
+//! [`InProcess`]: InProcess
+//! [`Key`]: Key
+//! [`MemberStatus::is_flush_overdue`]: MemberStatus::is_flush_overdue
+//! [`Raft::add_member`]: Raft::add_member
+//! [`Raft::add`]: Raft::add
+//! [`Raft::builder`]: Raft::builder
+//! [`Raft::burst`]: Raft::burst
+//! [`Raft::catch_up`]: Raft::catch_up
+//! [`Raft::cluster_id`]: Raft::cluster_id
+//! [`Raft::demote`]: Raft::demote
+//! [`Raft::leadership`]: Raft::leadership
+//! [`Raft::leading_term`]: Raft::leading_term
+//! [`Raft::look_for`]: Raft::look_for
+//! [`Raft::members`]: Raft::members
+//! [`Raft::outlive_removal`]: Raft::outlive_removal
+//! [`Raft::promote`]: Raft::promote
+//! [`Raft::remove_member`]: Raft::remove_member
+//! [`Raft::replace_member`]: Raft::replace_member
+//! [`Raft::set_key`]: Raft::set_key
+//! [`RaftBuilder::key`]: RaftBuilder::key
+//! [`RaftOptions::commit_timeout`]: RaftOptions::commit_timeout
+//! [`RaftOptions::election_timeout`]: RaftOptions::election_timeout
+//! [`RaftOptions::state_bytes_per_second`]: RaftOptions::state_bytes_per_second
+//! [`Storage::open_encrypted`]: Storage::open_encrypted
+//! [`Tls`]: Tls
+//! [`Transport`]: Transport
+//! [`backup`]: RaftBuilder::backup
+//! [`bootstrap`]: RaftBuilder::bootstrap
+//! [`dir`]: RaftBuilder::dir
+//! [`listen`]: RaftBuilder::listen
+//! [`members`]: RaftBuilder::members
+//! [`open`]: RaftBuilder::open
+//! [`take_over_from`]: RaftBuilder::take_over_from
+//! [`testing::TestCluster`]: testing::TestCluster
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/recovery.md`
+//! - `proposer/raft/examples/three_members/main.rs`
+//! - `store-core/guides/changing_a_table.md`
+//! - `store-core/service/guides/operator.md`
+//! - `store-core/statehouse/README.md`
+//! - `store-core/statehouse/guides/operating.md`
 
+/// [tutorial]: crate#in-the-repository
+/// [The program]: crate#in-the-repository
+/// [backup]: crate#in-the-repository
+/// [Operating a service]: crate#in-the-repository
+///
 #[doc = include_str!("../guides/three_members.md")]
 pub mod three_members {}
 
+/// [Three members]: crate::three_members
+/// [tutorial]: crate#in-the-repository
+/// [An operator]: crate#in-the-repository
+/// [Changing a table]: crate#in-the-repository
+/// [Operating a service]: crate#in-the-repository
+///
 #[doc = include_str!("../guides/job_queue.md")]
 pub mod job_queue {}
 

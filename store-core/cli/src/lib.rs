@@ -1,4 +1,15 @@
+//! [Operating a service]: crate#in-the-repository
+//! [choosing a quota]: crate#in-the-repository
+//! [fit in memory]: crate#in-the-repository
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/limits.md`
+//! - `store-core/statehouse/guides/operating.md`
 
 mod admin;
 mod command;

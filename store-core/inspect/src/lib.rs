@@ -1,4 +1,26 @@
+// Rustdoc copies no images, so the screenshot becomes an empty one.
+//! [picture]: data:image/gif;base64,R0lGODlhAQABAAAAACH5BAEKAAEALAAAAAABAAEAAAICTAEAOw==
+//! [tutorial]: crate#in-the-repository
+//! [`mirror.js`]: crate#in-the-repository
+//! [Metrics]: crate#in-the-repository
+//! [`Feed::resumable`]: Feed::resumable
+//! [`Feed::stop_on`]: Feed::stop_on
+//! [`Feed::stream`]: Feed::stream
+//! [`Feed`]: Feed
+//! [`HttpError`]: HttpError
+//! [`Inspector::commands`]: Inspector::commands
+//! [`Inspector::reconciler`]: Inspector::reconciler
+//! [`Metrics`]: Metrics
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/metrics.md`
+//! - `store-core/inspect/page/mirror.js`
+//! - `store-core/statehouse/README.md`
 
 mod error;
 

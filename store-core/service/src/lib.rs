@@ -1,7 +1,59 @@
+//! [`statehouse`]: crate#in-the-repository
+//! [An operator]: crate::operator
+//! [Formats]: crate#in-the-repository
+//! [`CommandError::Failed`]: CommandError::Failed
+//! [`CommandError::IdReused`]: CommandError::IdReused
+//! [`CommandError::OverQuota`]: CommandError::OverQuota
+//! [`CommandError::Refused`]: CommandError::Refused
+//! [`CommandError::Unavailable`]: CommandError::Unavailable
+//! [`CommandError::Unknown`]: CommandError::Unknown
+//! [`CommandError::UnreadableRefusal`]: CommandError::UnreadableRefusal
+//! [`CommandError::UnreadableReply`]: CommandError::UnreadableReply
+//! [`CommandError::http_status`]: CommandError::http_status
+//! [`CommandOptions`]: CommandOptions
+//! [`Commands::send_without_id`]: Commands::send_without_id
+//! [`Commands::send`]: Commands::send
+//! [`Item::is_gone`]: Item::is_gone
+//! [`Item::term`]: Item::term
+//! [`Item::unchanged_for`]: Item::unchanged_for
+//! [`Next::At`]: Next::At
+//! [`Next::Done`]: Next::Done
+//! [`Receipt`]: Receipt
+//! [`Reconciler::debounce`]: Reconciler::debounce
+//! [`Reconciler::only_if`]: Reconciler::only_if
+//! [`Reconciler::stop_on`]: Reconciler::stop_on
+//! [`Reconciler::timeout`]: Reconciler::timeout
+//! [`Reconciler::trigger`]: Reconciler::trigger
+//! [`Reconciler::watches_if`]: Reconciler::watches_if
+//! [`Reconciler::watches`]: Reconciler::watches
+//! [`ReconcilerStats::oldest_run`]: ReconcilerStats::oldest_run
+//! [`ReconcilerStatus::wait_for_key`]: ReconcilerStatus::wait_for_key
+//! [`Reconciler`]: Reconciler
+//! [`Refusal::from_store`]: Refusal::from_store
+//! [`RequestId`]: RequestId
+//! [`StoreRefusal`]: StoreRefusal
+//! [`TestClock`]: TestClock
+//! [`Trigger::run`]: Trigger::run
+//! [`TypedCommand`]: TypedCommand
+//! [`compare_members`]: compare_members
+//! [`expire_with_grace`]: expire_with_grace
+//! [`expire`]: expire
+//! [`while_leading`]: while_leading
+//!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/formats.md`
+//! - `proposer/raft/guides/three_members.md`
+//! - `store-core/statehouse/README.md`
 
 // In a program, `use store_service::*` would let this module hide a crate named `operator`.
 #[cfg(doc)]
+/// [Three members]: crate#in-the-repository
+///
 #[doc = include_str!("../guides/operator.md")]
 pub mod operator {}
 

@@ -6,8 +6,42 @@
 //! [Running in Kubernetes]: crate::kubernetes
 //! [Three members]: raft::three_members
 //! [A job queue]: raft::job_queue
+//! [The example `jobs`]: crate#in-the-repository
+//! [Limits]: crate#in-the-repository
+//! [`mirror.js`]: crate#in-the-repository
+//! [`store-core`]: store_core
+//! [`proposer`]: crate::proposer
+//! [`store-service`]: crate::service
+//! [`store-inspect`]: crate::inspect
+//! [`proposer-raft`]: crate::raft
+//! [`store-cli`]: crate::cli
+//! [An operator]: crate#in-the-repository
+//! [`Feed::map`]: inspect::Feed::map
+//! [`HttpError::new`]: inspect::HttpError::new
+//! [`Journal::open_existing`]: Journal::open_existing
+//! [`Journal`]: Journal
+//! [`Reconciler::watches`]: Reconciler::watches
+//! [`Reconciler`]: Reconciler
+//! [`Store::follow`]: Store::follow
+//! [`TestCluster`]: raft::testing::TestCluster
+//! [`cli`]: cli
+//! [`inspect`]: inspect
+//! [`prelude`]: prelude
+//! [`raft`]: raft
+//! [`service`]: service
+//! [`store`]: store
 //!
 #![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/ARCHITECTURE.md`
+//! - `docs/limits.md`
+//! - `store-core/inspect/page/mirror.js`
+//! - `store-core/service/guides/operator.md`
+//! - `store-core/statehouse/examples/jobs/main.rs`
 // The tutorial links to the modules of all features.
 #![cfg_attr(
     not(all(feature = "cli", feature = "inspect", feature = "raft")),
@@ -16,6 +50,15 @@
 
 pub mod prelude;
 
+/// [tutorial]: crate
+/// [Running in Kubernetes]: crate::kubernetes
+/// [subcommands]: crate::cli
+/// [epoch]: crate#in-the-repository
+/// [limits]: crate#in-the-repository
+/// [rule]: crate#in-the-repository
+/// [Large objects]: crate::store::guides::large_objects
+/// [Changing a table]: crate::store::guides::changing_a_table
+///
 #[doc = include_str!("../guides/operating.md")]
 pub mod operating {}
 
@@ -31,22 +74,28 @@ pub mod store {
 
 #[doc(no_inline)]
 pub use prelude::*;
+// Rustdoc appends each crate's page, which begins with definitions of links. They need an empty line before them.
 /// The logs in memory and on disk, and the trait for a log of your own.
+///
 #[doc(inline)]
 pub use proposer;
 /// The replicated log. Needs the feature `raft`.
+///
 #[cfg(feature = "raft")]
 #[doc(inline)]
 pub use proposer_raft as raft;
 /// Subcommands for stored data and for a running service. Needs the feature `cli`.
+///
 #[cfg(feature = "cli")]
 #[doc(inline)]
 pub use store_cli as cli;
 /// Queries over HTTP, a live page, probes and metrics. Needs the feature `inspect`.
+///
 #[cfg(feature = "inspect")]
 #[doc(inline)]
 pub use store_inspect as inspect;
 /// Commands, reconcilers, leader-only tasks and expiry. Needs the feature `service`.
+///
 #[cfg(feature = "service")]
 #[doc(inline)]
 pub use store_service as service;

@@ -1,3 +1,19 @@
+//! [`Allocator`]: Allocator
+//! [`Change`]: Change
+//! [`ControlLoop::check_invariants`]: ControlLoop::check_invariants
+//! [`ControlLoop`]: ControlLoop
+//! [`Enforcer`]: Enforcer
+//! [`Handle::failure`]: Handle::failure
+//! [`Manager`]: Manager
+//! [`Plan::after_pause`]: Plan::after_pause
+//! [`Reaper`]: Reaper
+//! [`Scheduler`]: Scheduler
+//! [`Services`]: Services
+//! [`rewind`]: rewind
+//! [`start_with_reports`]: start_with_reports
+//! [`start`]: start
+//! [`update_spec_at`]: update_spec_at
+//!
 #![doc = include_str!("../README.md")]
 
 mod completion;

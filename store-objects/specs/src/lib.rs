@@ -1,3 +1,13 @@
+//! [`SpecCheck`]: SpecCheck
+//! [`fill_in_networks`]: fill_in_networks
+//! [`is_current`]: is_current
+//! [`is_same_endpoint`]: is_same_endpoint
+//! [`is_same_task`]: is_same_task
+//! [`may_roll_back`]: may_roll_back
+//! [`network_obstacle`]: network_obstacle
+//! [`rollback_obstacle`]: rollback_obstacle
+//! [`update_spec_at`]: update_spec_at
+//!
 #![doc = include_str!("../README.md")]
 
 mod equivalence;

@@ -102,19 +102,26 @@ pub(super) fn links(tree: &Tree) -> Vec<Finding> {
 pub(super) fn plain_markdown(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (file, text) in tree.files(".md") {
+        let definitions = text.lines().filter(|line| line.starts_with('['));
+        let defined =
+            Vec::from_iter(definitions.filter_map(|line| Some(&line[..=line.find("]: ")?])));
         let mut is_rust = false;
         for (line, is_code, content) in markdown::lines(text) {
             if let Some(language) = content.trim_start().strip_prefix("```") {
                 is_rust = language.starts_with("rust");
             }
             let is_hidden = is_rust && content.trim_start().starts_with("# ");
-            let mut links = content.split("`]").skip(1);
-            if is_hidden || (!is_code && links.any(|rest| !rest.starts_with(['(', '[']))) {
+            let is_undefined = |(end, _)| {
+                let (before, after) = content.split_at(end + 2);
+                !after.starts_with(['(', '['])
+                    && !defined.iter().any(|label| before.ends_with(label))
+            };
+            if is_hidden || (!is_code && content.match_indices("`]").any(is_undefined)) {
                 findings.push(Finding {
                     rule: "plain-markdown",
                     at: format!("{file}:{line}"),
                     problem: "this hidden line or link works only in rustdoc".to_owned(),
-                    fix: "show the line, or remove the brackets".to_owned(),
+                    fix: "show the line, or define the link at the end of the page".to_owned(),
                 });
             }
         }
@@ -225,7 +232,7 @@ mod tests {
 
     #[test]
     fn what_only_rustdoc_understands_is_found() {
-        let text = "# X\n[`A`] b\n[`A`](a.md) [b](crate::B)\n```rust\n# use a;\n#[key]\n```\n```sh\n# c\n```\n";
+        let text = "# X\n[`A`] b\n[`A`](a.md) [b](crate::B) [`C`]\n```rust\n# use a;\n#[key]\n```\n```sh\n# c\n```\n[`C`]: a.md\n";
         let tree = Tree::default().with("a.md", text);
         let found = plain_markdown(&tree).into_iter().chain(links(&tree));
         assert!(found.map(|it| it.at).eq(["a.md:2", "a.md:5", "a.md:3"]));

@@ -2,9 +2,6 @@
 
 use super::{Finding, Tree};
 
-const GUIDES: &str = "store-core/guides/";
-/// Where the documentation defines the links of the guides.
-const DEFINITIONS: &str = "store-core/src/guides.rs";
 /// Guides with servers, which a documentation test cannot run, and the files that contain the same program with a test.
 const SERVERS: &[(&str, &str)] = &[(FIRST, "store-core/tests/store/own_control_plane.rs")];
 /// Guides that show parts of an example, in blocks that documentation tests ignore, and the files or directories of those examples.
@@ -36,31 +33,6 @@ const SHORT: &[(&str, usize)] = &[
 
 /// The title of [`FIRST`] promises this number of lines. Comments count, too.
 const FIRST_LINES_MAX: usize = 100;
-
-/// Rule: the documentation defines each link that a guide defines for readers on GitHub.
-pub(super) fn links(tree: &Tree) -> Vec<Finding> {
-    let defined = tree.text(DEFINITIONS).unwrap_or_default();
-    let guides = tree
-        .files(".md")
-        .filter(|(path, _)| path.starts_with(GUIDES));
-    let mut findings = Vec::new();
-    for (path, text) in guides {
-        for line in text.lines().filter(|line| line.starts_with('[')) {
-            let Some((label, _)) = line.split_once("]: ") else {
-                continue;
-            };
-            if !defined.contains(&format!("/// {label}]: ")) {
-                findings.push(Finding {
-                    rule: "guide-link",
-                    at: path.to_owned(),
-                    problem: format!("the link `{label}]` is dead in the documentation"),
-                    fix: format!("define it in {DEFINITIONS}, too"),
-                });
-            }
-        }
-    }
-    findings
-}
 
 /// Rule: the guide shows the program that is tested, and short programs stay short.
 pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
@@ -135,15 +107,6 @@ mod tests {
 
     fn at(findings: &[Finding]) -> Vec<&str> {
         findings.iter().map(|finding| &*finding.at).collect()
-    }
-
-    #[test]
-    fn a_link_without_a_definition_for_the_documentation_is_found() {
-        let tree = Tree::default()
-            .with(DEFINITIONS, "/// [a]: crate::A\n")
-            .with("store-core/guides/x.md", "[a]\n\n[a]: a.rs\n")
-            .with("store-core/guides/y.md", "[b]\n\n[b]: b.rs\n");
-        assert_eq!(at(&links(&tree)), ["store-core/guides/y.md"]);
     }
 
     #[test]

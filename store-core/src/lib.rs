@@ -7,7 +7,7 @@
 //! [statedb]: guides::from_statedb
 //! [SwarmKit]: guides::from_swarmkit
 //! [`statehouse`]: crate#in-the-repository
-//! [`#[derive(Object)]`]: derive@crate::Object
+//! [derive]: derive@crate::Object
 //! [`Expires`]: Expires
 //! [`Followed`]: Followed
 //! [`Index::with`]: Index::with

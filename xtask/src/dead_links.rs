@@ -95,6 +95,9 @@ mod tests {
         let mut dead = Vec::new();
         find(dir.path(), &mut dead).unwrap();
         let links = dead.iter().filter_map(|line| line.rsplit(' ').next());
-        assert_eq!(Vec::from_iter(links), ["#there", "guide.md", "page.png"]);
+        assert_eq!(
+            links.collect::<Vec<_>>(),
+            ["#there", "guide.md", "page.png"]
+        );
     }
 }

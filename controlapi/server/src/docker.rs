@@ -19,12 +19,15 @@ use control_docker::{BodyLimits, Change, DockerApi, RawStream, Reply, RequestFil
 use controlapi_manager::demotion::Demotion;
 use controlapi_manager::shutdown::{self, Shutdown, ShutdownTrigger};
 use controlapi_services::clients::Call;
+use controlapi_services::store::quota_warning;
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
+use store_core::Store;
+use store_objects::Orchestration;
 use tokio::io::{DuplexStream, duplex};
 use tokio::net::UnixStream;
 use tokio::sync::{mpsc, watch};
@@ -145,15 +148,18 @@ impl DockerServer {
 
 impl Translator {
     /// Sends requests to a gRPC server until it has `ended`, and returns the connections that it must serve. The events of its store
-    /// begin after `version`. A locked manager has no `demotion`.
+    /// begin now. A locked manager has no `store` and no `demotion`.
     pub(super) fn attach(
         &self,
         node: String,
-        version: u64,
+        store: Option<&Store<Orchestration>>,
         demotion: Option<Demotion>,
-        warning: impl Fn() -> Option<String> + Send + Sync + 'static,
         ended: &Shutdown,
     ) -> mpsc::Receiver<DuplexStream> {
+        let version = store.map_or(0, |store| store.view().version().get());
+        // The backend outlives its server, and must not keep the state directory open.
+        let store = store.map(Store::downgrade);
+        let warning = move || quota_warning(&store.as_ref()?()?);
         let (grpc, in_memory) = mpsc::channel(1);
         let backend = Arc::new(Backend {
             api: self

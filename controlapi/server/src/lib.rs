@@ -243,10 +243,7 @@ async fn serving(
     let aborted = after(&mut background, &shutdown, limits.drain);
     let limits = limits.clients;
     let (node, own) = (cluster.node(), Some(demotion.clone()));
-    let version = store.view().version().get();
-    let watched = store.downgrade();
-    let warning = move || controlapi_services::store::quota_warning(&watched()?);
-    let in_memory = docker.map(|docker| docker.attach(node, version, own, warning, &shutdown));
+    let in_memory = docker.map(|docker| docker.attach(node, Some(&store), own, &shutdown));
     let own_health = HealthServer::new(HealthService::new(shutdown));
 
     let connections = listeners::connections(local, secured, in_memory, &limits)?;

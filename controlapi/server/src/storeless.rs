@@ -63,7 +63,7 @@ pub fn serve<'a>(
                     Routes::new(Status::unavailable(LOCKED))
                         .with(lock.max_decoding_message_size(REQUEST_BYTES_MAX)),
                     LOCKED.to_owned(),
-                    docker.map(|docker| docker.attach(String::new(), 0, None, || None, &unlocked)),
+                    docker.map(|docker| docker.attach(String::new(), None, None, &unlocked)),
                 )
             }
             Reason::Waiting(text) => (Routes::new(Status::failed_precondition(&text)), text, None),

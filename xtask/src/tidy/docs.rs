@@ -103,8 +103,9 @@ pub(super) fn plain_markdown(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (file, text) in tree.files(".md") {
         let definitions = text.lines().filter(|line| line.starts_with('['));
-        let defined =
-            Vec::from_iter(definitions.filter_map(|line| Some(&line[..=line.find("]: ")?])));
+        let defined: Vec<_> = definitions
+            .filter_map(|line| Some(&line[..=line.find("]: ")?]))
+            .collect();
         let mut is_rust = false;
         for (line, is_code, content) in markdown::lines(text) {
             if let Some(language) = content.trim_start().strip_prefix("```") {

@@ -86,7 +86,7 @@ impl Renewal {
                 return Some(settings);
             }
             Err(error) if is_news => {
-                tracing::warn!("keeping the previous certificate in place of {file}: {error}")
+                tracing::warn!("keeping the previous certificate in place of {file}: {error}");
             }
             Err(_) => {}
         }

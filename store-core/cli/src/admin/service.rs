@@ -119,7 +119,8 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
             }
         });
         let added = new.map(|new| format!("member {new} has a vote"));
-        Ok(Vec::from_iter(added.into_iter().chain(removed)).join("\n"))
+        let lines: Vec<_> = added.into_iter().chain(removed).collect();
+        Ok(lines.join("\n"))
     }
 }
 

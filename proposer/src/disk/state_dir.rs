@@ -379,7 +379,11 @@ mod tests {
             fs::create_dir(&state).unwrap();
             plant(&victim, &state.join("lock"));
             let error = StateDir::lock(&state).unwrap_err().to_string();
-            assert!(error.contains("lock: it is not a regular file"), "{error}");
+            let reason = match number {
+                3 => "lock: it belongs to user 12345, but this process runs as user 0",
+                _ => "lock: it is not a regular file",
+            };
+            assert!(error.contains(reason), "{error}");
         }
         assert_eq!(fs::read(&victim).unwrap(), b"letters");
         assert!(!dir.path().join("1/nowhere").exists());

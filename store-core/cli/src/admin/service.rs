@@ -110,10 +110,10 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
             Some(new) => format!("{error}. Member {new} stays listed without a vote; repeat the command, or run `member remove {new}`"),
             None => error.to_string(),
         })?;
-        // A repetition must succeed, so only the text can point to a mistyped ID.
+        // A repetition must succeed, so only the text can point to a mistyped ID. A new member has known no members before.
         let removed = old.map(|old| {
-            if before.iter().any(|member| member.id.get() == old) {
-                format!("member {old} is removed")
+            if before.is_empty() || before.iter().any(|member| member.id.get() == old) {
+                format!("the cluster has no member {old} now")
             } else {
                 format!("there was no member {old} to remove; check the ID")
             }

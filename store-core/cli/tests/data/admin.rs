@@ -180,11 +180,21 @@ fn a_follower_changes_the_members_and_the_leader_hands_over() {
         run(&socket, "member replace 9 5 elsewhere"),
         "the cluster has no member 9",
     );
-    run(&socket, &format!("member replace 4 5 {}", new[1].address)).unwrap();
+    // The new member can run the command, although it knows no members yet.
+    let _own = listen(&new[1], &site.path("new"));
+    let replaced = run(
+        &site.path("new"),
+        &format!("member replace 4 5 {}", new[1].address),
+    );
+    assert_eq!(
+        replaced.unwrap(),
+        "member 5 has a vote\nthe cluster has no member 4 now\n"
+    );
+    follower.store.view_latest().wait().unwrap();
     assert_eq!(ids(), "1235");
     assert_eq!(
         run(&socket, "member remove 5").unwrap(),
-        "member 5 is removed\n"
+        "the cluster has no member 5 now\n"
     );
     assert!(
         run(&socket, "member remove 5")

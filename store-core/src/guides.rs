@@ -28,6 +28,8 @@ macro_rules! guide {
         /// [Read::find]: crate::Read::find
         /// [Read::find_longest_prefix]: crate::Read::find_longest_prefix
         /// [Read::get]: crate::Read::get
+        /// [Read::page_after]: crate::Read::page_after
+        /// [Read::page_by_index]: crate::Read::page_by_index
         /// [Schema]: crate::Schema
         /// [Store]: crate::Store
         /// [Store::batch]: crate::Store::batch

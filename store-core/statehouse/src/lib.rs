@@ -62,6 +62,8 @@ pub mod prelude;
 #[doc = include_str!("../guides/operating.md")]
 pub mod operating {}
 
+/// [Choosing a quota]: crate::operating#choosing-a-quota
+///
 #[doc = include_str!("../guides/kubernetes.md")]
 pub mod kubernetes {}
 

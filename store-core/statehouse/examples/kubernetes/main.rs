@@ -14,6 +14,7 @@ use clap::Parser as _;
 use statehouse::cli::AdminSocket;
 use statehouse::inspect::{Feed, probes};
 use statehouse::prelude::*;
+use statehouse::service::compare_members;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::SetOnce;
@@ -76,6 +77,11 @@ async fn serve(settings: Settings, stop: Stop) -> Result<(), Failure> {
     let _admin = AdminSocket::new(&store)
         .member(&raft)
         .listen(settings.socket())?;
+    tokio::spawn(compare_members(
+        &store,
+        env!("CARGO_PKG_VERSION"),
+        Duration::from_mins(10),
+    ));
 
     let (commands, reconciler) = (
         Commands::new(&store),

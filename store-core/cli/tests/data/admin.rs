@@ -180,7 +180,9 @@ fn a_follower_changes_the_members_and_the_leader_hands_over() {
         run(&socket, "member replace 9 5 elsewhere"),
         "the cluster has no member 9",
     );
-    // The new member can run the command, although it knows no members yet.
+    // The new member can run the command, although it has no list of the members yet.
+    let leader = cluster.leader();
+    new[1].raft.look_for(leader.id, leader.address.clone());
     let _own = listen(&new[1], &site.path("new"));
     let replaced = run(
         &site.path("new"),

@@ -209,9 +209,10 @@ fn the_commands_of_the_guide_work() {
         .unwrap();
     store.update(|tx| tx.delete::<Worker>("cat")).unwrap();
     store.close();
-    let blocks = include_str!("../../../statehouse/guides/operating.md")
-        .split("```sh\n")
-        .skip(1);
+    let guide = include_str!("../../../statehouse/guides/operating.md");
+    // The later commands need a running service.
+    let (guide, _) = guide.split_once("## Replacing a member").unwrap();
+    let blocks = guide.split("```sh\n").skip(1);
     for line in blocks.flat_map(|block| block.lines().take_while(|line| *line != "```")) {
         if let Some(line) = line.strip_prefix("jobs ") {
             let (command, file) = line.split_once(" > ").unwrap_or((line, "out"));

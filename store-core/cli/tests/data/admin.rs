@@ -180,10 +180,12 @@ fn a_follower_changes_the_members_and_the_leader_hands_over() {
         run(&socket, "member replace 9 5 elsewhere"),
         "the cluster has no member 9",
     );
-    // The new member can run the command, although it has no list of the members yet.
-    let leader = cluster.leader();
-    new[1].raft.look_for(leader.id, leader.address.clone());
-    let _own = listen(&new[1], &site.path("new"));
+    // The new member can run the command, although it knows only the addresses of its builder.
+    let members = follower.raft.members().into_iter();
+    let mut list: Vec<_> = members.map(|member| (member.id, member.address)).collect();
+    list[3] = (new[1].id, new[1].address.clone());
+    let fifth = cluster.restart_with(new[1].id, |builder| builder.members(&list).open());
+    let _own = listen(&fifth.unwrap(), &site.path("new"));
     let replaced = run(
         &site.path("new"),
         &format!("member replace 4 5 {}", new[1].address),

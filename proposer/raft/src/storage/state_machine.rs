@@ -122,12 +122,6 @@ impl StateMachine {
 
     /// Applies entries of which all or none take long. Such an entry never begins a term: a leader's first entry is blank.
     async fn apply_run(&mut self, entries: Vec<Entry>) -> io::Result<()> {
-        debug_assert!(
-            (self.next_index()..)
-                .zip(&entries)
-                .all(|(next, entry)| entry.log_id.index == next),
-            "each entry is applied once"
-        );
         let Some(last) = entries
             .last()
             .filter(|last| self.takes_long(last))

@@ -36,6 +36,7 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 type Resolve = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
 
 /// Opens connections, and remembers the addresses of names.
+#[doc(hidden)]
 pub struct Connector {
     resolve: Arc<Resolve>,
     names: Mutex<BTreeMap<String, watch::Sender<Name>>>,

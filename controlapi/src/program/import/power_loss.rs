@@ -1,10 +1,14 @@
-//! An import on a disk that loses power.
+//! An import and a restore on a disk that loses power.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use proposer::log::{create_dir, write_file};
+use proposer::log::{create_dir, flush_dir, write_file};
 use proposer::testing::power_loss::Run;
+use proposer::{Journal, JournalOptions, Loopback};
+use store_core::{Read as _, Store};
+use store_objects::wire::Cluster;
+use store_objects::{IdSource, Orchestration};
 
 use crate::program::import_options::Import;
 use crate::program::swarm::power_loss::{check, of_manager, serve};
@@ -72,5 +76,46 @@ fn an_import_is_complete_or_can_be_repeated() {
         if run.crashes > 0 {
             serve(&dir);
         }
+    });
+}
+
+#[test]
+fn a_restore_into_a_mount_point_is_complete_or_lets_no_server_start() {
+    check(20, |run: &mut Run<bool>| {
+        let [backup, dir] = ["backup", "state"].map(|name| run.dir.join(name));
+        let lost_and_found = dir.join("lost+found");
+        if run.crashes == 0 {
+            let (store, mut saved) = (Store::new(Loopback::new()).unwrap(), Vec::new());
+            super::bootstrap(&store, &IdSource::new()).unwrap();
+            store.save(&mut saved).unwrap();
+            write_file(&backup, &saved).unwrap();
+            create_dir(&lost_and_found).unwrap();
+            run.skip_to_here();
+        }
+        let entries = || {
+            let paths = dir.read_dir().unwrap().map(|entry| entry.unwrap().path());
+            paths.filter(|path| *path != lost_and_found)
+        };
+        if super::check_no_restore(&dir).is_err() || entries().count() == 0 {
+            assert!(!run.promised(), "a restore that has ended is undone");
+            let restore = || super::restore::write(&of_manager(&dir), &backup);
+            if restore().is_err() {
+                // As the manual says.
+                entries().for_each(|path| {
+                    fs::remove_dir_all(&path)
+                        .or_else(|_| fs::remove_file(&path))
+                        .unwrap();
+                });
+                // Not simulated: it stands for the operator's `sync`.
+                flush_dir(&dir).unwrap();
+                run.skip_to_here();
+                restore().unwrap();
+            }
+            run.promise(|it| *it = true);
+        }
+        let journal = Journal::open_existing(&dir, JournalOptions::default()).unwrap();
+        let store = Store::<Orchestration>::new(journal).unwrap();
+        assert_eq!(store.view().len::<Cluster>(), 1, "the state is lost");
+        store.close();
     });
 }

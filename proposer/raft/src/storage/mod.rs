@@ -140,6 +140,7 @@ impl Storage {
     }
 
     /// Like [`Raft::cluster_id`](crate::Raft::cluster_id), but needs no member.
+    #[doc(hidden)]
     #[must_use]
     pub fn cluster_id(&self) -> Option<ClusterId> {
         self.log.cluster().map(ClusterId)

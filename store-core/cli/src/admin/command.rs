@@ -52,6 +52,7 @@ pub enum AdminCommand {
 }
 
 /// The subcommands of [`AdminCommand::Member`].
+#[doc(hidden)]
 #[derive(Clone, Debug, Subcommand)]
 #[non_exhaustive]
 pub enum MemberCommand {

@@ -27,7 +27,8 @@
 //! - writes that time out behind a disk that hangs never undo each other;
 //! - the cluster makes progress, and all members have the same state.
 //!
-//! Debug assertions in `storage` check the log from inside, for example that votes only grow and that nothing committed is truncated.
+//! Debug assertions in `storage` check the log from inside, for example that votes only grow and that nothing committed is truncated. A panic
+//! in any task fails the run, although a member catches it, and a restart would hide it.
 //!
 //! In every third seed, each start of a member has another election timeout.
 //!
@@ -49,6 +50,8 @@ mod world;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::panic;
+use std::sync::Once;
 
 use proposer::testing::for_each_seed;
 use tokio::runtime::Builder;
@@ -62,6 +65,7 @@ const SEEDS: u64 = 3;
 
 thread_local! {
     static IS_RUNNING: Cell<bool> = const { Cell::new(false) };
+    static HAS_PANICKED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Whether this thread runs a simulation. Nothing may run on other threads then.
@@ -69,16 +73,42 @@ pub(crate) fn is_running() -> bool {
     IS_RUNNING.get()
 }
 
+/// Lets each panic set `HAS_PANICKED` on its thread. Only the hook sees a panic that tokio or a member catches.
+fn note_panics() {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let report = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            HAS_PANICKED.set(true);
+            report(info);
+        }));
+    });
+    HAS_PANICKED.set(false);
+}
+
 fn run<T>(seed: u64, course: impl AsyncFnOnce(u64) -> T) -> T {
     let mut runtime = Builder::new_current_thread();
     let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+    note_panics();
     IS_RUNNING.set(true);
     runtime::seed(seed);
     let result = runtime.block_on(course(seed));
     // Tasks that are dropped with the runtime may save a state.
     drop(runtime);
     IS_RUNNING.set(false);
+    assert!(!HAS_PANICKED.get(), "a task has panicked; see above");
     result
+}
+
+/// A debug assertion only stopped its member, which the simulation restarted as after a failed disk.
+#[test]
+#[should_panic = "a task has panicked"]
+fn a_panic_in_a_task_fails_the_run() {
+    run(0, async |_| {
+        tokio::spawn(async { panic!("an invariant is broken") })
+            .await
+            .unwrap_err();
+    });
 }
 
 #[test]

@@ -496,7 +496,7 @@ impl Settings {
                 let own = &list[&self.id.get()];
                 let advertised = Some(own.clone());
                 let (storage, transport) = if let Some(files) = &self.identity_files {
-                    let first = Renewal::begin(files).map_err(unusable(&files.certificate))?;
+                    let first = Renewal::begin(files)?;
                     (
                         open_storage(dir)?,
                         self.bind(own, |local| Tls::bind_renewed(local, advertised, first))?,

@@ -31,6 +31,24 @@ pub struct Identity {
     pub name: Option<String>,
 }
 
+/// A part of an [`Identity`].
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Part {
+    Certificate,
+    Key,
+    Authority,
+}
+
+/// Why an identity is unusable, with the part to look at.
+#[derive(Debug)]
+pub(super) struct Flaw(pub(super) Part, pub(super) io::Error);
+
+impl From<Flaw> for io::Error {
+    fn from(Flaw(_, error): Flaw) -> Self {
+        error
+    }
+}
+
 /// The settings for both ends of a connection.
 pub(crate) struct Settings {
     pub(super) client: Arc<ClientConfig>,
@@ -48,44 +66,55 @@ impl Settings {
         deprecated,
         reason = "the provider with post-quantum algorithms needs a C compiler and cmake"
     )]
-    pub(super) fn of(identity: &Identity) -> io::Result<Self> {
+    pub(super) fn of(identity: &Identity) -> Result<Self, Flaw> {
+        let of_authority = "the authority is unusable";
+        let of_certificate = "the certificate is unusable";
         let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
-        let chain =
-            certificates(&identity.certificate).map_err(about("the certificate is unusable"))?;
+        let chain = certificates(&identity.certificate)
+            .map_err(about(Part::Certificate, of_certificate))?;
         let key = PrivateKeyDer::from_pem_slice(&identity.key)
-            .map_err(about("the key is not an unencrypted key in PEM"))?;
+            .map_err(about(Part::Key, "the key is not an unencrypted key in PEM"))?;
         let key = provider.key_provider.load_private_key(key);
         let key = key.map_err(about(
+            Part::Key,
             "the key is not supported; use P-256, P-384, Ed25519, or RSA with 2 048 to 4 096 bits",
         ))?;
         let own = Arc::new(CertifiedKey::new(chain, key));
-        own.keys_match()
-            .map_err(about("the key does not belong to the certificate"))?;
+        own.keys_match().map_err(about(
+            Part::Key,
+            "the key does not belong to the certificate",
+        ))?;
 
         let mut roots = RootCertStore::empty();
-        for root in certificates(&identity.authority).map_err(about("the authority is unusable"))? {
+        for root in
+            certificates(&identity.authority).map_err(about(Part::Authority, of_authority))?
+        {
             roots
                 .add(root)
-                .map_err(about("the authority is unusable"))?;
+                .map_err(about(Part::Authority, of_authority))?;
         }
         let roots = Arc::new(roots);
         let of_clients =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let of_servers = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider));
         let (of_clients, of_servers) = (
-            of_clients.build().map_err(invalid)?,
-            of_servers.build().map_err(invalid)?,
+            of_clients
+                .build()
+                .map_err(about(Part::Authority, of_authority))?,
+            of_servers
+                .build()
+                .map_err(about(Part::Authority, of_authority))?,
         );
 
         let resolver = Arc::new(SingleCertAndKey::from(Arc::clone(&own)));
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
-            .map_err(invalid)?
+            .map_err(about(Part::Certificate, of_certificate))?
             .with_client_cert_verifier(Arc::clone(&of_clients))
             .with_cert_resolver(resolver.clone());
         let client = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
-            .map_err(invalid)?
+            .map_err(about(Part::Certificate, of_certificate))?
             .with_webpki_verifier(Arc::clone(&of_servers))
             .with_client_cert_resolver(resolver);
         Ok(Self {
@@ -99,15 +128,16 @@ impl Settings {
     }
 
     /// Checks that members with the same authority and name accept this member now, at both ends of a connection.
-    pub(super) fn check_own(&self, name: &ServerName<'_>) -> io::Result<()> {
+    pub(super) fn check_own(&self, name: &ServerName<'_>) -> Result<(), Flaw> {
         let (first, rest, now) = (&self.own.cert[0], &self.own.cert[1..], UnixTime::now());
         let as_server = self
             .of_servers
             .verify_server_cert(first, rest, name, &[], now);
         let as_both = as_server.and_then(|_| self.of_clients.verify_client_cert(first, rest, now));
-        as_both
-            .map(drop)
-            .map_err(about("the other members would refuse the certificate"))
+        as_both.map(drop).map_err(about(
+            Part::Certificate,
+            "the other members would refuse the certificate",
+        ))
     }
 }
 
@@ -161,8 +191,8 @@ pub(super) fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>
     io::Error::new(io::ErrorKind::InvalidInput, error)
 }
 
-fn about<E: fmt::Display>(what: &str) -> impl Fn(E) -> io::Error {
-    move |error| invalid(format!("{what} ({error})"))
+fn about<E: fmt::Display>(part: Part, what: &str) -> impl Fn(E) -> Flaw {
+    move |error| Flaw(part, invalid(format!("{what} ({error})")))
 }
 
 /// Shows no key.

@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use proposer::threads;
+use proposer::{StartError, threads};
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::base::sync::lock;
-use crate::transport::identity::{Identity, Settings, invalid};
+use crate::transport::identity::{Flaw, Identity, Part, Settings, invalid};
 
 const READ_EVERY: Duration = Duration::from_secs(1);
 
@@ -42,11 +42,17 @@ pub(crate) struct Renewal {
 
 impl Renewal {
     /// Reads the files for the first time.
-    pub(crate) fn begin(files: &IdentityFiles) -> io::Result<(Self, Settings)> {
-        let name = ServerName::try_from(files.name.clone());
-        let name = name.map_err(|_| invalid(format!("`{}` is not a DNS name", files.name)))?;
-        let in_use = files.read()?;
-        let settings = parse(in_use.clone(), &name)?;
+    pub(crate) fn begin(files: &IdentityFiles) -> Result<(Self, Settings), StartError> {
+        let failed = |Flaw(part, source)| StartError::Io {
+            path: files.path(part).display().to_string(),
+            source,
+        };
+        let name = ServerName::try_from(files.name.clone()).map_err(|_| {
+            let error = invalid(format!("`{}` is not a DNS name", files.name));
+            failed(Flaw(Part::Certificate, error))
+        })?;
+        let in_use = files.read().map_err(failed)?;
+        let settings = parse(in_use.clone(), &name).map_err(failed)?;
         let renewal = Self {
             files: files.clone(),
             name,
@@ -78,15 +84,16 @@ impl Renewal {
         if self.last_read.as_ref() == Some(&self.in_use) {
             return None;
         }
-        let file = self.files.certificate.display();
         match read.and_then(|content| Ok((parse(content.clone(), &self.name)?, content))) {
             Ok((settings, content)) => {
+                let file = self.files.certificate.display();
                 tracing::info!("new connections use the renewed certificate in {file}");
                 self.in_use = content;
                 return Some(settings);
             }
-            Err(error) if is_news => {
-                tracing::warn!("keeping the previous certificate in place of {file}: {error}");
+            Err(Flaw(part, error)) if is_news => {
+                let file = self.files.path(part).display();
+                tracing::warn!("keeping the previous certificate, because of {file}: {error}");
             }
             Err(_) => {}
         }
@@ -95,20 +102,22 @@ impl Renewal {
 }
 
 impl IdentityFiles {
-    fn read(&self) -> io::Result<[Vec<u8>; 3]> {
-        let read = |path: &PathBuf| {
-            let unreadable = |error: io::Error| {
-                io::Error::new(
-                    error.kind(),
-                    format!("cannot read {}: {error}", path.display()),
-                )
-            };
-            fs::read(path).map_err(unreadable)
-        };
+    const fn path(&self, part: Part) -> &PathBuf {
+        match part {
+            Part::Certificate => &self.certificate,
+            Part::Key => &self.key,
+            Part::Authority => &self.authority,
+        }
+    }
+
+    fn read(&self) -> Result<[Vec<u8>; 3], Flaw> {
+        // Without its number, the error does not get the advice for a damaged log.
+        let unreadable = |error: io::Error| io::Error::new(error.kind(), error.to_string());
+        let read = |part| fs::read(self.path(part)).map_err(|error| Flaw(part, unreadable(error)));
         Ok([
-            read(&self.certificate)?,
-            read(&self.key)?,
-            read(&self.authority)?,
+            read(Part::Certificate)?,
+            read(Part::Key)?,
+            read(Part::Authority)?,
         ])
     }
 }
@@ -116,7 +125,7 @@ impl IdentityFiles {
 fn parse(
     [certificate, key, authority]: [Vec<u8>; 3],
     name: &ServerName<'_>,
-) -> io::Result<Settings> {
+) -> Result<Settings, Flaw> {
     let settings = Settings::of(&Identity {
         certificate,
         key,

@@ -171,6 +171,7 @@ fn a_volume_that_hangs_delays_neither_connections_nor_the_end() {
     first.store.close();
 }
 
+/// The error named the certificate's file, also if the key or the authority was at fault.
 #[test]
 fn unusable_files_fail_the_start_with_their_fault() {
     let issuer = Issuer::new("root");
@@ -185,28 +186,28 @@ fn unusable_files_fail_the_start_with_their_fault() {
                 authority: Vec::new(),
                 ..good()
             },
-            "the authority is unusable (it contains no certificate",
+            "ca.crt: the authority is unusable (it contains no certificate",
         ),
         (
             Identity {
                 certificate: good().certificate[..200].to_vec(),
                 ..good()
             },
-            "the certificate is unusable",
+            "tls.crt: the certificate is unusable",
         ),
         (
             Identity {
                 key: good().key,
                 ..good()
             },
-            "the key does not belong to the certificate",
+            "tls.key: the key does not belong to the certificate",
         ),
         (
             Identity {
                 key: unknown_key,
                 ..good()
             },
-            "the key is not supported; use P-256",
+            "tls.key: the key is not supported; use P-256",
         ),
         (
             Identity {
@@ -216,6 +217,10 @@ fn unusable_files_fail_the_start_with_their_fault() {
             "UnknownIssuer",
         ),
         (issuer.issue(NAME, 2020), "expired"),
+        (
+            issuer.issue(NAME, 2020),
+            "tls.crt: the other members would refuse",
+        ),
         (issuer.issue("jobs.test", 2100), "not valid for name"),
         (
             issuer.issue_with(NAME, for_servers),
@@ -224,10 +229,7 @@ fn unusable_files_fail_the_start_with_their_fault() {
     ] {
         let pod = Pod::new(&identity);
         let error = pod.start(ONE).err().expect(expected).to_string();
-        assert!(
-            error.contains("tls.crt") && error.contains(expected),
-            "{error}"
-        );
+        assert!(error.contains(expected), "{error}");
         assert!(!pod.dir.path().join("log").exists());
     }
 }

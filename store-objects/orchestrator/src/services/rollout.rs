@@ -17,14 +17,14 @@ use store_objects::phrases::ROLLED_BACK;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
-use store_objects::wire::{Task, UpdateStatus};
+use store_objects::wire::{Task, TaskState, UpdateStatus};
 use store_specs::{has_same_previous_release, is_same_task, rollback_obstacle};
 
 use super::progress::{Pace, Progress};
 use super::replicas::tasks_wanted;
 use super::slot::{Content, Slot};
 use super::slots::Slots;
-use super::target::{Room, Target, start_period, stop_grace_period};
+use super::target::{Health, Room, Target, start_period, stop_grace_period};
 use super::verdict::{Verdict, is_of_release, judge, periods};
 use crate::plan::{Change, Grant, Plan, ServiceChange};
 use crate::slot_key::SlotKey;
@@ -391,8 +391,16 @@ fn earlier_failure(target: &Target<'_>, slot: &Slot<'_>) -> Option<String> {
 fn needs_update(target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) -> bool {
     let is_old_end =
         |task: &&Task| is_wanted(task) && ended_by_itself(task) && target.is_outdated(task);
+    // With `start-first`, it stays until its successor runs. If the drain ended before that, it would begin the update.
+    let outlasts_drain = |task: &&Task| {
+        is_wanted(task)
+            && target.is_outdated(task)
+            && target.health(task) == Health::Drained
+            && target.stays_until(task) == TaskState::Running
+    };
     match slot.content {
         Content::Outdated => true,
+        _ if !target.is_complete() && slot.tasks.iter().any(outlasts_drain) => true,
         Content::New => {
             target.service.update_status.is_none() && slot.tasks.last().is_some_and(is_old_end)
         }

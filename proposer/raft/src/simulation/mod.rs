@@ -27,8 +27,8 @@
 //! - writes that time out behind a disk that hangs never undo each other;
 //! - the cluster makes progress, and all members have the same state.
 //!
-//! Debug assertions in `storage` check the log from inside, for example that votes only grow and that nothing committed is truncated. A panic
-//! in any task fails the run, although a member catches it, and a restart would hide it.
+//! Debug assertions in `storage` check the log from inside, for example that votes only grow and that nothing committed is truncated.
+//! A panic in any task fails the run, although a member catches it, and a restart would hide it.
 //!
 //! In every third seed, each start of a member has another election timeout.
 //!

@@ -358,22 +358,6 @@ impl Operator {
             && seen.status.message.contains("waits for a node")
     }
 
-    /// Whether a global task with `start-first` takes the only room on its node, for which a task of the current spec waits.
-    fn blocks_its_successor(&self, task: &Task) -> bool {
-        let (seen, spec) = (&self.seen, self.seen.spec());
-        let config = match seen.status.state() {
-            RollbackCompleted => spec.rollback,
-            _ => spec.update,
-        };
-        let is_successor = |next: &Arc<Task>| {
-            next.node_id == task.node_id && state(next) == Pending && of(next) == release(spec)
-        };
-        self.is_exclusive
-            && seen.replicas().is_none()
-            && config.unwrap().order() == UpdateOrder::StartFirst
-            && seen.tasks.iter().any(is_successor)
-    }
-
     /// Checks the service after the time that an update may take.
     pub(super) fn check_end(&self) -> Verdict {
         let seen = &self.seen;
@@ -382,11 +366,8 @@ impl Operator {
             "an update ends, or waits for a node",
         )?;
         let is_over = seen.is_complete() || seen.service.update_status.is_none();
-        let is_current = |task: &Arc<Task>| {
-            of(task) == release(seen.spec())
-                || !seen.is(&task.node_id, Active)
-                || self.blocks_its_successor(task)
-        };
+        let is_current =
+            |task: &Arc<Task>| of(task) == release(seen.spec()) || !seen.is(&task.node_id, Active);
         let may_lag = !is_over || self.may_fail(seen) || seen.usable_nodes(seen.spec()) == 0;
         seen.require(
             may_lag || seen.tasks.iter().all(is_current),

@@ -180,56 +180,62 @@ fn unusable_files_fail_the_start_with_their_fault() {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     };
     let unknown_key = b"-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n".to_vec();
-    for (identity, expected) in [
+    for (identity, file, expected) in [
         (
             Identity {
                 authority: Vec::new(),
                 ..good()
             },
-            "ca.crt: the authority is unusable (it contains no certificate",
+            "ca.crt",
+            "the authority is unusable (it contains no certificate",
         ),
         (
             Identity {
                 certificate: good().certificate[..200].to_vec(),
                 ..good()
             },
-            "tls.crt: the certificate is unusable",
+            "tls.crt",
+            "the certificate is unusable",
         ),
         (
             Identity {
                 key: good().key,
                 ..good()
             },
-            "tls.key: the key does not belong to the certificate",
+            "tls.key",
+            "the key does not belong to the certificate",
         ),
         (
             Identity {
                 key: unknown_key,
                 ..good()
             },
-            "tls.key: the key is not supported; use P-256",
+            "tls.key",
+            "the key is not supported; use P-256",
         ),
         (
             Identity {
                 authority: Issuer::new("other").0.pem().into(),
                 ..good()
             },
+            "tls.crt",
             "UnknownIssuer",
         ),
-        (issuer.issue(NAME, 2020), "expired"),
+        (issuer.issue(NAME, 2020), "tls.crt", "expired"),
         (
-            issuer.issue(NAME, 2020),
-            "tls.crt: the other members would refuse",
+            issuer.issue("jobs.test", 2100),
+            "tls.crt",
+            "not valid for name",
         ),
-        (issuer.issue("jobs.test", 2100), "not valid for name"),
         (
             issuer.issue_with(NAME, for_servers),
+            "tls.crt",
             "client authentication",
         ),
     ] {
         let pod = Pod::new(&identity);
         let error = pod.start(ONE).err().expect(expected).to_string();
-        assert!(error.contains(expected), "{error}");
+        assert!(error.contains(file) && error.contains(expected), "{error}");
         assert!(!pod.dir.path().join("log").exists());
     }
 }

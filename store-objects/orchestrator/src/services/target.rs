@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use store_core::{Object as _, Query, Read as _};
+use store_objects::notes::Note;
 use store_objects::pairing::{has_dead_socket, mounts_docker_socket};
 use store_objects::placement::Constraint;
 use store_objects::wire::node_spec::Availability;
@@ -30,7 +31,7 @@ use crate::plan::Grant;
 use crate::scheduler::room::Successor;
 use crate::slot_key::SlotKey;
 use crate::tasks::{
-    REJECTED, created, duration, ended_by_itself, is_wanted, may_run, observed, updated,
+    ASSIGNED, REJECTED, created, duration, ended_by_itself, is_wanted, may_run, observed, updated,
 };
 use crate::work::{Scan as _, count_step};
 
@@ -222,7 +223,30 @@ impl<'a> Target<'a> {
             }
             _ => self.update_config(),
         };
-        !self.is_job() && config.order == i32::from(UpdateOrder::StartFirst)
+        !self.is_job()
+            && config.order == i32::from(UpdateOrder::StartFirst)
+            && !self.blocks_late_successor(old)
+    }
+
+    /// Whether a global update has completed without the node of an old task, and the successor does not fit beside that task.
+    ///
+    /// With `start-first`, the successor would then wait for ever, and no status would say so. But if the release has had an attempt on
+    /// that node, the old task is all that works there, so it stays.
+    fn blocks_late_successor(&self, old: &Task) -> bool {
+        let is_attempt = |task: &Arc<Task>| {
+            task.service_id == self.service.id
+                && self.is_of_last_update(task)
+                && !self.is_outdated(task)
+                && (observed(task) >= ASSIGNED || Note::Overdue.of(task).is_some())
+        };
+        let node = Id::new(&old.node_id);
+        matches!(self.mode, Mode::Global(_))
+            && self.is_complete()
+            && self.is_outdated(old)
+            && !self.view.scan(task::BY_NODE.eq(node)).any(is_attempt)
+            && !self
+                .successor(self.spec, &|_| false)
+                .fit_together(1, self.view.get(node).into_iter())
     }
 
     /// Returns the state that a successor must reach before a task stops.

@@ -2,8 +2,11 @@
 
 use orchestrator::{Change, Plan, ServiceChange};
 use store_objects::notes::Note;
-use store_objects::wire::TaskState::{Failed, Rejected};
+use store_objects::wire::TaskState::{
+    Assigned, Failed, Pending, Ready, Rejected, Running, Shutdown,
+};
 use store_objects::wire::node_spec::Availability::{Active, Drain, Pause};
+use store_objects::wire::port_config::PublishMode;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState::{Completed, RollbackCompleted, Updating};
 use store_objects::wire::{Node, Service, ServiceSpec, UpdateConfig, UpdateStatus};
@@ -24,6 +27,11 @@ fn guarded(nodes: &[&str], service: Service, change: impl Fn(&mut ServiceSpec)) 
     }));
     wait(&mut cluster);
     cluster
+}
+
+fn start_first(spec: &mut ServiceSpec) {
+    let update = spec.update.as_mut().unwrap();
+    update.set_order(UpdateOrder::StartFirst);
 }
 
 /// Lets more time pass than a task may wait for a node.
@@ -93,16 +101,20 @@ fn a_constraint_that_was_added_later_is_enforced_by_any_leader() {
 /// The task waited for ever for a successor that had no node.
 #[test]
 fn a_drain_ends_without_another_node() {
-    let start_first = |spec: &mut ServiceSpec| {
-        spec.update
-            .as_mut()
-            .unwrap()
-            .set_order(UpdateOrder::StartFirst);
-    };
     let mut cluster = guarded(&["n1"], replicated("web", 1), start_first);
     cluster.node("n1", set_availability(Drain));
     cluster.obey();
     assert_eq!(count_running(&cluster, "web"), 0);
+}
+
+/// The drain replaced the only task before the loops saw the request, so no update began. The end of the drain then began one.
+#[test]
+fn a_request_that_meets_a_drain_begins_its_update() {
+    let mut cluster = guarded(&["n1", "n2"], replicated("web", 1), start_first);
+    cluster.node(&cluster.wanted("web")[0].node_id, set_availability(Drain));
+    cluster.update("web", set_image("v2"));
+    cluster.settle();
+    assert_eq!(cluster.update_status("web").state(), Updating);
 }
 
 /// All nodes returned to the old release.
@@ -158,6 +170,77 @@ fn a_failure_on_a_node_that_returns_stays_there() {
         wait(&mut cluster);
         assert_eq!(cluster.service("web"), service);
         assert_eq!(images(&cluster), ["v2", "v2"]);
+    }
+}
+
+/// Returns a cluster in which `n1` has returned with an old task of a global service, after an update with `start-first`.
+fn returned(change: impl Fn(&mut ServiceSpec)) -> Cluster {
+    let mut cluster = guarded(&["n1"], global("web"), |spec| {
+        start_first(spec);
+        change(spec);
+    });
+    cluster.node("n1", set_availability(Pause));
+    cluster.update("web", set_image("v2"));
+    cluster.create(ready("n2"));
+    wait(&mut cluster);
+    assert_eq!(cluster.update_status("web").state(), Completed);
+    cluster.node("n1", set_availability(Active));
+    cluster.settle();
+    cluster
+}
+
+/// The old task kept the port, so its successor was pending for ever.
+#[test]
+fn an_old_task_on_a_node_that_returns_makes_room_for_its_successor() {
+    let mut cluster = returned(|spec| {
+        set_ports(&[(80, 80)])(spec);
+        spec.endpoint.as_mut().unwrap().ports[0].set_publish_mode(PublishMode::Host);
+    });
+    let service = cluster.service("web");
+    let states = cluster.states("web");
+    assert_eq!((states[0], states[2].1), ((Running, Shutdown), Ready));
+    wait(&mut cluster);
+    assert_eq!(images(&cluster), ["v2", "v2"]);
+    assert_eq!(count_running(&cluster, "web"), 2);
+    assert_eq!(cluster.service("web"), service);
+}
+
+#[test]
+fn an_old_task_on_a_node_that_returns_stays_if_its_successor_fits_beside_it() {
+    let cluster = returned(|_| {});
+    let states = cluster.states("web");
+    assert_eq!(
+        (states[0], states[2]),
+        ((Running, Running), (Assigned, Running))
+    );
+}
+
+/// Such a release has failed on the node, so only a request may try it again.
+#[test]
+fn an_old_task_makes_no_room_for_a_release_that_has_had_its_turn() {
+    for (memory, is_rejected) in [(3, false), (1, true)] {
+        let mut cluster = Cluster::new(&["n1"]);
+        cluster.node("n1", set_memory(4));
+        cluster.create(with_spec(global("web"), |spec| {
+            spec.update = Some(UpdateConfig {
+                failure_action: FailureAction::Continue.into(),
+                ..defaults::update()
+            });
+            start_first(spec);
+            reserve_memory(2)(spec);
+        }));
+        wait(&mut cluster);
+        let old = cluster.wanted("web")[0].id.clone();
+        cluster.update("web", reserve_memory(memory));
+        cluster.settle();
+        if is_rejected {
+            cluster.report(&cluster.wanted("web")[1].id, Rejected);
+            cluster.node("n1", set_memory(2));
+        }
+        wait(&mut cluster);
+        assert_eq!(cluster.update_status("web").state(), Completed);
+        let wanted = cluster.wanted("web");
+        assert_eq!((&wanted[0].id, state(&wanted[1])), (&old, Pending));
     }
 }
 
@@ -230,12 +313,7 @@ fn a_spec_that_a_program_writes_over_a_completed_update_is_still_rolled_out() {
         (true, "v2", false),
         (true, "v2", true),
     ] {
-        let mut cluster = guarded(&["n1"], replicated("web", 2), |spec| {
-            spec.update
-                .as_mut()
-                .unwrap()
-                .set_order(UpdateOrder::StartFirst);
-        });
+        let mut cluster = guarded(&["n1"], replicated("web", 2), start_first);
         let with_image = |cluster: &Cluster, name| {
             let mut tasks = cluster.wanted("web");
             tasks.retain(|task| image(task) == name);

@@ -128,6 +128,18 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
         replacement: "!BUG && slots.is_whole && self.has_completed",
     },
     Edit {
+        what: "an old task on a node that returns blocks its successor",
+        file: "store-objects/orchestrator/src/services/target.rs",
+        original: "!self.blocks_late_successor(old)",
+        replacement: "(BUG || !self.blocks_late_successor(old))",
+    },
+    Edit {
+        what: "a request that meets a drain begins no update",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "slot.tasks.iter().any(outlasts_drain)",
+        replacement: "!BUG && slot.tasks.iter().any(outlasts_drain)",
+    },
+    Edit {
         what: "the order of mounts counts",
         file: "store-objects/specs/src/equivalence.rs",
         original: "spec.mounts.sort_by(|a, b| a.target.cmp(&b.target));",

@@ -42,6 +42,11 @@ fn a_deployment_arrives_is_watched_can_be_rolled_back_and_ends() {
 }
 
 #[test]
+fn a_request_gives_a_slot_no_further_restart_attempts() {
+    simulate(4, Story::with_few_attempts);
+}
+
+#[test]
 fn what_happens_to_a_node_never_changes_the_spec() {
     simulate(4, Story::with_nodes);
 }
@@ -51,10 +56,9 @@ fn a_node_that_joins_fails_no_global_update() {
     simulate(4, Story::with_join);
 }
 
-/// A drain replaced the only task before the loops saw the request, so no update began. The end of the drain then began one.
 #[test]
-fn a_request_that_meets_a_drain_begins_its_update() {
-    play_seed(60, Story::with_join);
+fn a_release_reaches_the_nodes_that_were_away() {
+    simulate(4, Story::with_absence);
 }
 
 #[test]
@@ -71,24 +75,22 @@ fn further_deployments_arrive_are_watched_can_be_rolled_back_and_end() {
 
 fn simulate(seeds: u64, new: fn(&mut Random) -> Story) {
     let command = "cargo test --workspace --test loops simulation::stories";
-    for_each_seed(command, seeds, |seed| play_seed(seed, new));
-}
-
-fn play_seed(seed: u64, new: fn(&mut Random) -> Story) {
-    let random = &mut Random::new(seed);
-    for _ in 0..STORIES_PER_SEED {
-        let mut story = new(random);
-        let Err(mut broken) = play(&story) else {
-            continue;
-        };
-        while let Some(found) = story.simpler().find_map(|simpler| {
-            let same = play(&simpler).err().filter(|it| it.0 == broken.0)?;
-            Some((simpler, same))
-        }) {
-            (story, broken) = found;
+    for_each_seed(command, seeds, |seed| {
+        let random = &mut Random::new(seed);
+        for _ in 0..STORIES_PER_SEED {
+            let mut story = new(random);
+            let Err(mut broken) = play(&story) else {
+                continue;
+            };
+            while let Some(found) = story.simpler().find_map(|simpler| {
+                let same = play(&simpler).err().filter(|it| it.0 == broken.0)?;
+                Some((simpler, same))
+            }) {
+                (story, broken) = found;
+            }
+            panic!("broken rule: {}\n{}\n{story}", broken.0, broken.1);
         }
-        panic!("broken rule: {}\n{}\n{story}", broken.0, broken.1);
-    }
+    });
 }
 
 /// Also returns a failed assertion as a broken rule, so that its story is shrunk.

@@ -302,6 +302,7 @@ impl Client {
                 self.failures.remove(slot);
             }
         }
+        self.check_attempts(&before)?;
         let policy = seen.policy();
         let is_busy = |task: &&String| {
             let since = self.lives[*task].into_iter().flatten().next();
@@ -313,6 +314,22 @@ impl Client {
             !is_too_fast,
             IS_WATCHED,
             "too many slots are updated at once",
+        )
+    }
+
+    /// Checks that the restart policy allows each new task that follows a failure of the same release.
+    fn check_attempts(&self, before: &Seen) -> Verdict {
+        let is_surplus = |(slot, tasks): (&Slot, &Vec<Arc<Task>>)| {
+            let earlier = before.slots.get(slot).and_then(|it| it.last());
+            let is_restart = earlier.zip(tasks.last()).is_some_and(|(earlier, last)| {
+                last.id > earlier.id && has_failed(earlier) && of(last) == of(earlier)
+            });
+            is_restart && !self.has_attempts(slot)
+        };
+        self.seen.require(
+            !self.seen.slots.iter().any(is_surplus),
+            ENDS,
+            "a slot gets more attempts than its policy allows",
         )
     }
 
@@ -367,7 +384,9 @@ impl Client {
                 *began = began.or(runs(task).then_some(seen.now));
                 if has_failed(task) && failed.is_none() {
                     *failed = Some(seen.now);
-                    *self.failures.entry(slot.clone()).or_default() += 1;
+                    // An old task may fail beside its successor.
+                    let counts = of(task) == of(tasks.last().unwrap());
+                    *self.failures.entry(slot.clone()).or_default() += u64::from(counts);
                 }
             }
         }

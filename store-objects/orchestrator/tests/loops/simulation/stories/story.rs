@@ -3,6 +3,7 @@
 use std::fmt;
 
 use proposer::testing::Random;
+use store_objects::wire::node_spec::Availability;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::{Service, UpdateConfig};
@@ -187,6 +188,25 @@ impl Story {
         story
     }
 
+    /// Like [`Story::new`], and the pipeline repeats its last request while a release uses up its restart attempts.
+    pub(super) fn with_few_attempts(random: &mut Random) -> Self {
+        let mut story = Self {
+            max_attempts: random.pick(&[1, 2]).unwrap(),
+            ..Self::new(random)
+        };
+        story.steps.truncate(random.below(3));
+        story.releases.push(Release {
+            crashes: u32::MAX,
+            ..Release::GOOD
+        });
+        let actions = [Action::Deploy(story.releases.len() - 1), Action::Same];
+        story.steps.extend(actions.map(|action| Step {
+            action,
+            wait: Wait::Seconds(random.pick(&[1, 2, 4]).unwrap()),
+        }));
+        story
+    }
+
     /// Like [`Story::new`], with events of nodes between the steps. All nodes return in the end.
     pub(super) fn with_nodes(random: &mut Random) -> Self {
         let nodes = 2 + random.below(3);
@@ -275,6 +295,33 @@ impl Story {
         ];
         let at = random.below(story.steps.len() - NodeEvent::REPAIRS.len() + 1);
         story.steps.splice(at..at, steps);
+        story
+    }
+
+    /// Like [`Story::with_join`], but new tasks start first, and nodes are paused or drained from the deployment until after the join.
+    pub(super) fn with_absence(random: &mut Random) -> Self {
+        let mut story = Self::with_join(random);
+        story.policies[0].order = UpdateOrder::StartFirst;
+        if story.replicas.is_some() {
+            // The nodes return while the only successor still starts.
+            story.replicas = Some(1);
+            *story.releases.last_mut().unwrap() = Release {
+                obstacle: Some(Obstacle::Hangs),
+                ..Release::GOOD
+            };
+        }
+        let away = random
+            .pick(&[Availability::Pause, Availability::Drain])
+            .unwrap();
+        let nodes = random.one_in(2).then_some(0);
+        let [leave, back] = [away, Availability::Active].map(|it| Step {
+            action: Action::Node(nodes, NodeEvent::Set(it)),
+            wait: Wait::Seconds(0),
+        });
+        let join = story.steps.iter().position(|it| it.action == Action::Join);
+        let join = join.unwrap();
+        story.steps.insert(join + 1, back);
+        story.steps.insert(join - 1, leave);
         story
     }
 

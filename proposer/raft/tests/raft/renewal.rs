@@ -180,14 +180,14 @@ fn unusable_files_fail_the_start_with_their_fault() {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     };
     let unknown_key = b"-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n".to_vec();
-    for (identity, file, expected) in [
+    for (identity, subject, expected) in [
         (
             Identity {
                 authority: Vec::new(),
                 ..good()
             },
             "ca.crt",
-            "the authority is unusable (it contains no certificate",
+            "ca.crt: the authority is unusable (it contains no certificate",
         ),
         (
             Identity {
@@ -195,7 +195,7 @@ fn unusable_files_fail_the_start_with_their_fault() {
                 ..good()
             },
             "tls.crt",
-            "the certificate is unusable",
+            "tls.crt: the certificate is unusable",
         ),
         (
             Identity {
@@ -203,7 +203,7 @@ fn unusable_files_fail_the_start_with_their_fault() {
                 ..good()
             },
             "tls.key",
-            "the key does not belong to the certificate",
+            "tls.key: the key does not belong to the certificate",
         ),
         (
             Identity {
@@ -211,7 +211,7 @@ fn unusable_files_fail_the_start_with_their_fault() {
                 ..good()
             },
             "tls.key",
-            "the key is not supported; use P-256",
+            "tls.key: the key is not supported; use P-256",
         ),
         (
             Identity {
@@ -221,7 +221,11 @@ fn unusable_files_fail_the_start_with_their_fault() {
             "tls.crt",
             "UnknownIssuer",
         ),
-        (issuer.issue(NAME, 2020), "tls.crt", "expired"),
+        (
+            issuer.issue(NAME, 2020),
+            "tls.crt: the other members would refuse",
+            "expired",
+        ),
         (
             issuer.issue("jobs.test", 2100),
             "tls.crt",
@@ -235,7 +239,10 @@ fn unusable_files_fail_the_start_with_their_fault() {
     ] {
         let pod = Pod::new(&identity);
         let error = pod.start(ONE).err().expect(expected).to_string();
-        assert!(error.contains(file) && error.contains(expected), "{error}");
+        assert!(
+            error.contains(subject) && error.contains(expected),
+            "{error}"
+        );
         assert!(!pod.dir.path().join("log").exists());
     }
 }

@@ -6,11 +6,10 @@ use store_objects::wire::TaskState::{
     Assigned, Failed, Pending, Ready, Rejected, Running, Shutdown,
 };
 use store_objects::wire::node_spec::Availability::{Active, Drain, Pause};
-use store_objects::wire::port_config::PublishMode;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState::{Completed, RollbackCompleted, Updating};
 use store_objects::wire::{Node, Service, ServiceSpec, UpdateConfig, UpdateStatus};
-use store_objects::{Id, defaults};
+use store_objects::{Id, defaults, wire};
 
 use crate::support::*;
 
@@ -192,10 +191,7 @@ fn returned(change: impl Fn(&mut ServiceSpec)) -> Cluster {
 /// The old task kept the port, so its successor was pending for ever.
 #[test]
 fn an_old_task_on_a_node_that_returns_makes_room_for_its_successor() {
-    let mut cluster = returned(|spec| {
-        set_ports(&[(80, 80)])(spec);
-        spec.endpoint.as_mut().unwrap().ports[0].set_publish_mode(PublishMode::Host);
-    });
+    let mut cluster = returned(large::publish(80));
     let service = cluster.service("web");
     let states = cluster.states("web");
     assert_eq!((states[0], states[2].1), ((Running, Shutdown), Ready));
@@ -218,8 +214,11 @@ fn an_old_task_on_a_node_that_returns_stays_if_its_successor_fits_beside_it() {
 /// Such a release has failed on the node, so only a request may try it again.
 #[test]
 fn an_old_task_makes_no_room_for_a_release_that_has_had_its_turn() {
-    for (memory, is_rejected) in [(3, false), (1, true)] {
+    // The reserved memory, whether the node rejects the first successor, and the length of the history.
+    for case @ (memory, is_rejected, history) in [(3, false, 5), (1, true, 5), (1, true, 0)] {
         let mut cluster = Cluster::new(&["n1"]);
+        cluster.delete::<wire::Cluster>("cluster5");
+        cluster.set_retention(history);
         cluster.node("n1", set_memory(4));
         cluster.create(with_spec(global("web"), |spec| {
             spec.update = Some(UpdateConfig {
@@ -239,8 +238,11 @@ fn an_old_task_makes_no_room_for_a_release_that_has_had_its_turn() {
         }
         wait(&mut cluster);
         assert_eq!(cluster.update_status("web").state(), Completed);
+        cluster.change_leader();
+        wait(&mut cluster);
         let wanted = cluster.wanted("web");
-        assert_eq!((&wanted[0].id, state(&wanted[1])), (&old, Pending));
+        assert_eq!(wanted[0].id, old, "{case:?}");
+        assert_eq!(state(&wanted[1]), Pending, "{case:?}");
     }
 }
 

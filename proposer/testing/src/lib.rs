@@ -6,5 +6,6 @@ mod skip;
 mod small_disk;
 
 pub use descriptors::Descriptors;
+pub use own_process::in_own_process;
 pub use skip::{Need, assert_within, is_linux_or_skip, skip};
 pub use small_disk::{on_a_disk_of, on_a_small_disk};

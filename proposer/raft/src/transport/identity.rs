@@ -5,11 +5,13 @@ use std::time::SystemTime;
 use std::{fmt, io};
 
 use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
-use tokio_rustls::rustls::client::{WebPkiServerVerifier, verify_server_name};
+use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
-use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use tokio_rustls::rustls::server::{
+    NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier,
+};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 use yasna::ASN1Result;
@@ -107,16 +109,20 @@ impl Settings {
         );
 
         let resolver = Arc::new(SingleCertAndKey::from(Arc::clone(&own)));
-        let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
+        let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(about(Part::Certificate, of_certificate))?
             .with_client_cert_verifier(Arc::clone(&of_clients))
             .with_cert_resolver(resolver.clone());
-        let client = ClientConfig::builder_with_provider(provider)
+        let mut client = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(about(Part::Certificate, of_certificate))?
             .with_webpki_verifier(Arc::clone(&of_servers))
             .with_client_cert_resolver(resolver);
+        // A resumed session would skip the check whether the certificates are still valid.
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
+        client.resumption = Resumption::disabled();
         Ok(Self {
             client: Arc::new(client),
             server: Arc::new(server),

@@ -154,9 +154,49 @@ mod tests {
     use std::fs;
 
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio_rustls::rustls::HandshakeKind;
+    use tokio_rustls::rustls::client::Resumption;
+    use tokio_rustls::rustls::server::ServerSessionMemoryCache;
 
     use super::*;
     use crate::transport::renewal::IdentityFiles;
+
+    /// A resumed session checks no certificate, so an expired one kept opening connections for a day.
+    #[tokio::test]
+    async fn no_session_is_resumed() {
+        let dir = tempfile::tempdir().unwrap();
+        let authority = crate::Authority::open(dir.path().join("key")).unwrap();
+        authority.certify(&dir).unwrap();
+        let own = Settings::of(&Identity::read(&dir).unwrap()).unwrap();
+        // As in release 0.2.11.
+        let (mut client, mut server) = ((*own.client).clone(), (*own.server).clone());
+        client.resumption = Resumption::default();
+        (server.session_storage, server.send_tls13_tickets) =
+            (ServerSessionMemoryCache::new(16), 2);
+        let (client, server) = (Arc::new(client), Arc::new(server));
+        for (client, server, resumes) in [
+            (&client, &own.server, false),
+            (&own.client, &server, false),
+            (&client, &server, true),
+        ] {
+            let mut kind = None;
+            for _ in 0..2 {
+                let (near, far) = tokio::io::duplex(1 << 16);
+                let connecting = TlsConnector::from(Arc::clone(client));
+                let (near, far) = tokio::join!(
+                    connecting.connect("member".try_into().unwrap(), near),
+                    TlsAcceptor::from(Arc::clone(server)).accept(far)
+                );
+                let (mut near, mut far) = (near.unwrap(), far.unwrap());
+                // The tickets precede this byte.
+                far.write_all(b"x").await.unwrap();
+                near.read_u8().await.unwrap();
+                kind = near.get_ref().1.handshake_kind();
+            }
+            assert_eq!(kind == Some(HandshakeKind::Resumed), resumes);
+        }
+    }
 
     /// Each program of a company could join a cluster whose certificates came from the company's issuer.
     #[tokio::test]

@@ -49,6 +49,9 @@ mod membership;
 
 mod log_stats;
 
+#[doc(hidden)]
+pub mod process;
+
 mod proposer;
 
 mod wrapped;

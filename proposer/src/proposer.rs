@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::process::Process;
 use crate::{
     Change, Cluster, HistoryError, Key, LogStats, Proposal, ProposalId, Quorum, Rejected, Replica,
     StartError, Version, Wrapped,
@@ -142,7 +143,8 @@ pub trait Proposer<T>: Send + Sync + 'static {
     }
 
     /// Returns the size above which the log refuses a payload as [too large](crate::AbortReason::TooLarge), in bytes. A
-    /// [restore](Proposal::is_restore_over) may be larger. A store uses this to choose batches and portions that fit.
+    /// [restore](Proposal::is_restore_over) may be larger, and [exempt bytes](crate::Payload::exempt_len) should not count. A store uses
+    /// this to choose batches and portions that fit.
     ///
     /// `None` suits a log without a limit. If the log refuses a payload all the same, the store learns the limit from that refusal.
     fn payload_bytes_max(&self) -> Option<usize> {
@@ -170,6 +172,13 @@ pub trait Proposer<T>: Send + Sync + 'static {
     fn encodes_payloads(&self) -> bool {
         self.wrapped()
             .is_none_or(|inner| (inner.encodes_payloads)(inner.proposer))
+    }
+
+    /// For our logs on disk: the only process that may write. A store asks once after the start, and then refuses the writes of a forked child.
+    #[doc(hidden)]
+    fn process(&self) -> Option<Process> {
+        let inner = self.wrapped()?;
+        (inner.process)(inner.proposer)
     }
 
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
@@ -260,6 +269,10 @@ impl<T: 'static> Proposer<T> for AnyProposer<T> {
 
     fn encodes_payloads(&self) -> bool {
         self.0.encodes_payloads()
+    }
+
+    fn process(&self) -> Option<Process> {
+        self.0.process()
     }
 
     fn changes_between(

@@ -4,6 +4,7 @@ use std::any::Any;
 use std::fmt;
 use std::time::Duration;
 
+use crate::process::Process;
 use crate::{Cluster, Key, LogStats, Proposer, Quorum};
 
 /// The proposer inside a wrapper. See [`Proposer::wrapped`].
@@ -17,6 +18,7 @@ pub struct Wrapped<'a> {
     pub(crate) is_read_replica: fn(&dyn Any) -> bool,
     pub(crate) key: fn(&dyn Any) -> Option<Key>,
     pub(crate) encodes_payloads: fn(&dyn Any) -> bool,
+    pub(crate) process: fn(&dyn Any) -> Option<Process>,
 }
 
 impl<'a> Wrapped<'a> {
@@ -33,6 +35,7 @@ impl<'a> Wrapped<'a> {
             is_read_replica: |any| typed::<P>(any).is_read_replica(),
             key: |any| typed::<P>(any).key(),
             encodes_payloads: |any| typed::<P>(any).encodes_payloads(),
+            process: |any| typed::<P>(any).process(),
         }
     }
 }

@@ -14,7 +14,7 @@ mod writer;
 use std::panic::resume_unwind;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -39,6 +39,7 @@ use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
 use crate::journal::recover::{Recovered, recover};
 use crate::journal::writer::{SharedWriter, Writer, caller};
+use crate::process::Process;
 use crate::running_time::RunningTime;
 use crate::sync::lock;
 use crate::tail::Tail;
@@ -57,6 +58,8 @@ struct AnyJournal {
     thread: Mutex<Option<Arc<Joinable>>>,
     /// The backup with which the journal begins.
     backup: Option<PathBuf>,
+    /// Set by the start, which creates the threads.
+    process: OnceLock<Process>,
 }
 
 /// Counters of a journal.
@@ -159,6 +162,7 @@ impl AnyJournal {
             writer: Arc::default(),
             thread: Mutex::new(None),
             backup: None,
+            process: OnceLock::new(),
         })
     }
 
@@ -178,6 +182,10 @@ impl AnyJournal {
         }
     }
 
+    fn check_process(&self) -> Result<(), AbortReason> {
+        self.process.get().map_or(Ok(()), |own| own.check())
+    }
+
     fn overdue_flush(&self) -> Option<Duration> {
         let since = lock(&self.shared.writing_since);
         let waited = self.shared.clock.elapsed().saturating_sub((*since)?);
@@ -189,6 +197,7 @@ impl AnyJournal {
     }
 
     fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        self.check_process().map_err(io::Error::other)?;
         let (state_dir, _change) = (&self.shared.state_dir, lock(&self.shared.key_change));
         if !self.shared.is_open() {
             return Err(not_running());
@@ -201,6 +210,7 @@ impl AnyJournal {
 
     /// Sends a command to the writing thread, and waits for the answer.
     fn ask<A>(&self, command: fn(Sender<io::Result<A>>) -> Command) -> io::Result<A> {
+        self.check_process().map_err(io::Error::other)?;
         let (reply, answer) = bounded(1);
         let commands = self.shared.commands().ok_or_else(not_running)?;
         commands.send(command(reply)).map_err(|_| not_running())?;
@@ -210,6 +220,7 @@ impl AnyJournal {
 
     /// Uses another thread, because the caller may have a smaller stack than the writer of the objects had.
     fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
+        self.process.get_or_init(Process::current);
         thread::scope(|scope| {
             let thread =
                 threads::builder("journal-start").spawn_scoped(scope, || self.start_here(replica));
@@ -331,6 +342,12 @@ impl AnyJournal {
 
     fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
         let refused = |proposal, reason| Err(Rejected { proposal, reason });
+        // Only an idle journal lets its caller write. A busy one saves the system call, because a child could commit nothing anyway.
+        if self.shared.in_flight.load(Ordering::Acquire) == 0
+            && let Err(reason) = self.check_process()
+        {
+            return refused(proposal, reason);
+        }
         let id = proposal.id;
         let size = proposal.payload.encoded_len();
         let options = &self.shared.options;
@@ -404,6 +421,10 @@ impl AnyJournal {
     }
 
     fn stop(&self) {
+        // A child would release the lock of its parent.
+        if self.check_process().is_err() {
+            return;
+        }
         // Dropping the only sender ends the thread, after it has processed the queue.
         self.shared.end(AbortReason::Stopped);
         if self.shared.calling_thread.is_this_thread() {

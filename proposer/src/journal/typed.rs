@@ -13,6 +13,7 @@ use crate::encryption::key::Key;
 use crate::erased::{self, PayloadType};
 use crate::journal::writer::caller;
 use crate::journal::{AnyJournal, JournalOptions, JournalStats};
+use crate::process::Process;
 use crate::sync::lock;
 use crate::{
     Change, HistoryError, LogPosition, LogStats, Payload, Proposal, Proposer, Rejected, Replica,
@@ -34,7 +35,8 @@ use crate::{
 /// commit). A background thread writes checkpoints, called *saved states*, so that the log can be compacted. `docs/journal.md` in the
 /// repository describes crash recovery and disk use.
 ///
-/// Only one process can use a directory at a time. Dropping a journal stops it.
+/// Only one process can use a directory at a time. In a forked child, writes fail, and stopping does nothing. So start the journal after a
+/// fork. Dropping a journal stops it.
 pub struct Journal<T: Payload>(AnyJournal, PhantomData<fn() -> T>);
 
 impl<T: Payload> Journal<T> {
@@ -188,6 +190,10 @@ impl<T: Payload> Proposer<T> for Journal<T> {
 
     fn key(&self) -> Option<Key> {
         self.0.shared.state_dir.vault.key()
+    }
+
+    fn process(&self) -> Option<Process> {
+        self.0.process.get().copied()
     }
 
     fn stop(&self) {

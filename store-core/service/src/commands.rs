@@ -174,6 +174,8 @@ where
     }
 
     async fn run(&self, id: Option<RequestId>, command: &C, attempts: &mut Attempts) -> Ended<C> {
+        let forked = self.executor.store.check_process();
+        forked.map_err(|reason| CommandError::Unavailable(reason.to_string()))?;
         let command = encode_value(command).map_err(|error| CommandError::Failed {
             cause: format!("it cannot be encoded: {error}"),
         })?;

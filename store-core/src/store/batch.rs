@@ -92,6 +92,10 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         batch: impl FnOnce(&mut Batch<'_, S, P>) -> Result<(), E>,
     ) -> Result<BatchReport, BatchError<E>> {
         let _timer = self.shared().options.timer(Operation::Batch);
+        self.check_process().map_err(|reason| BatchError {
+            committed: BatchReport::default(),
+            cause: TransactionError::Aborted(reason),
+        })?;
         let mut steps = Batch {
             store: self,
             open: None,

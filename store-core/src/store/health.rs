@@ -46,7 +46,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// The committed state stays readable.
     #[must_use]
     pub fn failure(&self) -> Option<AbortReason> {
-        self.inner.shared.versions.failure()
+        let forked = self.check_process().err();
+        forked.or_else(|| self.inner.shared.versions.failure())
     }
 
     /// Returns how long the closure of the current transaction has been running; zero if there is none.

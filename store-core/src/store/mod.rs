@@ -38,7 +38,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use proposer::{AnyProposer, Proposer};
+use proposer::process::Process;
+use proposer::{AbortReason, AnyProposer, Proposer};
 
 use crate::commit::store_state::StoreState;
 use crate::schema::Schema;
@@ -72,6 +73,8 @@ use crate::schema::changes::Changes;
 ///
 /// A clone is another handle of the same store. Dropping the last handle stops the log, as does [`Store::close`]. The type is `Store<S>` on
 /// every log.
+///
+/// A store on a `Journal` or a `Raft` member belongs to the process that has opened it. In a forked child, each write fails.
 pub struct Store<S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
     inner: Arc<Inner<S>>,
     log: PhantomData<fn() -> P>,
@@ -82,6 +85,14 @@ struct Inner<S: Schema> {
     proposer: AnyProposer<Changes<S>>,
     /// Set once the log has said so, so that readers need not ask it again.
     has_state: AtomicBool,
+    /// The only process that may write, if the log has one.
+    process: Option<Process>,
+}
+
+impl<S: Schema> Inner<S> {
+    fn check_process(&self) -> Result<(), AbortReason> {
+        self.process.map_or(Ok(()), Process::check)
+    }
 }
 
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
@@ -101,6 +112,12 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     pub fn downgrade(&self) -> impl Fn() -> Option<Self> + Send + Sync + use<S, P> {
         let inner = Arc::downgrade(&self.inner);
         move || inner.upgrade().map(Self::of)
+    }
+
+    /// For `store-service`: fails in a forked child. Call it before you take any lock of the store.
+    #[doc(hidden)]
+    pub fn check_process(&self) -> Result<(), AbortReason> {
+        self.inner.check_process()
     }
 
     pub(crate) fn shared(&self) -> &Arc<StoreState<S>> {

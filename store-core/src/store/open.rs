@@ -58,6 +58,7 @@ impl<S: Schema> Inner<S> {
         proposer.start(Arc::clone(&shared) as Arc<dyn proposer::Replica<Changes<S>>>)?;
         let inner = Arc::new(Self {
             shared,
+            process: proposer.process(),
             proposer,
             has_state: AtomicBool::new(false),
         });
@@ -66,6 +67,9 @@ impl<S: Schema> Inner<S> {
     }
 
     fn close(&self) {
+        if self.check_process().is_err() {
+            return;
+        }
         self.shared.refuse_in_predicate("closed");
         // Even if the log panics, waiters must get an error.
         let stopped = catch_unwind(AssertUnwindSafe(|| self.proposer.stop()));

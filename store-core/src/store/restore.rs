@@ -173,6 +173,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         saved: LogPosition,
         is_own: bool,
     ) -> Result<Version, RestoreStateError> {
+        self.check_process().map_err(TransactionError::Aborted)?;
         if !is_own {
             self.check_size(tables)?;
             self.raise_term(saved)?;
@@ -252,6 +253,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
+        self.check_process().map_err(TransactionError::Aborted)?;
         let mut open = self.begin();
         open.begin_epoch(Epoch::ZERO);
         if !open.leap(Version::ZERO) {

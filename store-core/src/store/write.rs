@@ -131,7 +131,10 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Pending<T, E> {
-        self.begin().run(transaction)
+        match self.check_process() {
+            Ok(()) => self.begin().run(transaction),
+            Err(reason) => Pending::aborted(reason),
+        }
     }
 
     /// Like [`Store::submit`], but waits for its turn as a task, and then for the outcome.
@@ -139,6 +142,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
+        self.check_process().map_err(TransactionError::Aborted)?;
         let mut turn = Turn::new(self.shared());
         let locked = poll_fn(|context| turn.poll_lock_writer(context)).await;
         let pending =
@@ -147,7 +151,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         pending.await
     }
 
-    /// Waits for room, takes the writer lock, and begins a transaction on the tip.
+    /// Waits for room, takes the writer lock, and begins a transaction on the tip. The caller has checked the process.
     pub(crate) fn begin(&self) -> OpenTransaction<'_, S> {
         OpenTransaction::begin(self.shared(), self.proposer(), self.shared().lock_writer())
     }

@@ -58,8 +58,7 @@ enum State {
     InFlight(Arc<Ticket>),
 }
 
-/// The outcome alone. So the code that submits a transaction is compiled once, not for each closure.
-impl Pending<(), ()> {
+impl<T, E> Pending<T, E> {
     const fn new(position: Position, state: State) -> Self {
         Self {
             result: None,
@@ -69,12 +68,15 @@ impl Pending<(), ()> {
         }
     }
 
-    pub(crate) const fn settled(position: Position) -> Self {
-        Self::new(position, State::Settled)
-    }
-
     pub(crate) fn aborted(reason: AbortReason) -> Self {
         Self::new(Version::ZERO.into(), State::Aborted(reason))
+    }
+}
+
+/// The outcome alone. So the code that submits a transaction is compiled once, not for each closure.
+impl Pending<(), ()> {
+    pub(crate) const fn settled(position: Position) -> Self {
+        Self::new(position, State::Settled)
     }
 
     pub(crate) const fn in_flight(position: Position, ticket: Arc<Ticket>) -> Self {

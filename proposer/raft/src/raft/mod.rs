@@ -14,6 +14,7 @@ use std::{fmt, io};
 use futures_util::FutureExt as _;
 use proposer::erased::{self, PayloadType};
 use proposer::log::{Vault, system_error};
+use proposer::process::Process;
 use proposer::threads::{self, Joinable};
 use proposer::{
     AbortReason, Change, Cluster, HistoryError, Key, LogStats, MemberId, Payload, Proposal,
@@ -75,6 +76,8 @@ pub struct Raft<T: Payload> {
     pub(crate) setup: Mutex<Option<Setup>>,
     running: Mutex<Option<Running>>,
     thread: OnceLock<Joinable>,
+    /// The process that has that thread.
+    process: OnceLock<Process>,
     /// Held while a thread of the user changes the key.
     key_change: Mutex<()>,
     /// The keys of the directory. A backup may ask for them after the member has stopped.
@@ -355,6 +358,7 @@ impl<T: Payload> Raft<T> {
             setup: Mutex::new(Some(setup)),
             running: Mutex::new(None),
             thread: OnceLock::new(),
+            process: OnceLock::new(),
             key_change: Mutex::default(),
             vault,
             payload: PhantomData,
@@ -420,6 +424,7 @@ impl<T: Payload> Raft<T> {
 impl<T: Payload> Proposer<T> for Raft<T> {
     fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
         let setup = lock(&self.setup).take().ok_or(StartError::Started)?;
+        self.process.get_or_init(Process::current);
         let shared = Arc::clone(&self.shared);
         let (sender, started) = mpsc::channel();
         let thread = threads::builder("raft")
@@ -518,7 +523,15 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         self.vault.as_ref()?.key()
     }
 
+    fn process(&self) -> Option<Process> {
+        self.process.get().copied()
+    }
+
     fn stop(&self) {
+        // A forked child has no thread to stop, and must not wake that of its parent.
+        if self.process.get().is_some_and(|own| own.check().is_err()) {
+            return;
+        }
         lock(&self.shared.intake).end(AbortReason::Stopped);
         self.shared.stopping.notify_one();
         // Under the lock, because this handle keeps the storage open, and another caller must not return meanwhile.

@@ -34,6 +34,9 @@ pub trait Methods: Any + Send + Sync {
     /// [`Payload::grows`].
     fn grows(&self) -> bool;
 
+    /// [`Payload::exempt_len`], but at most the encoded size.
+    fn exempt_len(&self) -> usize;
+
     /// [`Payload::shortened`].
     fn shortened(&self) -> Option<AnyPayload>;
 }
@@ -128,6 +131,10 @@ impl<T: Payload> Methods for Typed<T> {
 
     fn grows(&self) -> bool {
         self.0.grows()
+    }
+
+    fn exempt_len(&self) -> usize {
+        self.0.exempt_len().min(self.0.encoded_len())
     }
 
     fn shortened(&self) -> Option<AnyPayload> {

@@ -177,6 +177,7 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
         if let Some(max) = self.payload_bytes_max
             && size > max
             && !proposal.is_restore_over(accepted.epoch)
+            && size.saturating_sub(proposal.payload.exempt_len()) > max
         {
             return refused(proposal, AbortReason::TooLarge { size, max });
         }

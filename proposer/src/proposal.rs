@@ -80,6 +80,14 @@ pub trait Payload: Clone + Send + Sync + Sized + 'static {
         None
     }
 
+    /// Returns how many of the encoded bytes do not count towards the log's [limit](crate::Proposer::payload_bytes_max). A log calls this
+    /// only for a payload above its limit.
+    ///
+    /// A store exempts the largest object that a transaction deletes. So each stored object can be deleted, however large it has become.
+    fn exempt_len(&self) -> usize {
+        0
+    }
+
     /// Has no effect: no log calls it.
     #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(since = "0.2.5", note = "remove the call or the implementation")]

@@ -373,7 +373,9 @@ impl AnyJournal {
             } => (taken, commands),
         };
         let max = options.payload_limit(proposal.is_restore_over(taken.epoch));
-        if size > max {
+        if size > max
+            && (size > options.payload_limit(true) || size - proposal.payload.exempt_len() > max)
+        {
             return refused(proposal, AbortReason::TooLarge { size, max });
         }
         let position = LogPosition::of(&proposal);

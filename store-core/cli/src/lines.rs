@@ -136,7 +136,7 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         );
         if bytes > max {
             return Err(format!(
-                "{} takes {bytes} bytes, but a transaction has at most {max}, so the store could neither change nor delete it; shorten it, \
+                "{} takes {bytes} bytes, but a transaction has at most {max}, so the store could not change it; shorten it, \
                  or give `--payload-bytes-max` the limit of your log",
                 offline::name(&object)
             )

@@ -95,7 +95,8 @@ impl<S: Schema> WriteTx<'_, S> {
                     Err(_) => unreachable!("every size is admitted"),
                 }
             }
-            if group.len() > self.limits.cascade_changes || bytes > self.limits.cascade_bytes {
+            let is_too_large = group.len() > 1 && bytes > self.limits.cascade_bytes;
+            if is_too_large || group.len() > self.limits.cascade_changes {
                 too_large = Some(group);
             }
         }
@@ -118,7 +119,8 @@ impl<S: Schema> WriteTx<'_, S> {
             let size = tx.size();
             let admit = |bytes: usize| {
                 let (changes, bytes) = (size.changes + 1, size.bytes + bytes);
-                if bytes - before > bytes_max {
+                // One object is exempt from the log's limit.
+                if rows.len() > 1 && bytes - before > bytes_max {
                     return Err(Obstacle::TooLarge);
                 }
                 // Stop early, because the next portion does the same work again.

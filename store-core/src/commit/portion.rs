@@ -120,7 +120,6 @@ impl<S: Schema> WriteTx<'_, S> {
     ) -> Result<bool, DeleteError> {
         let ordinal = O::ORDINAL;
         let object = Row { ordinal, slot };
-        // If an object is too large even alone, the log refuses it and says so.
         // A lent transaction does not have the earlier changes, but it counts their bytes.
         let (is_alone, fits) = (self.bytes() == 0, self.room_in_portion(object, is_first));
         if self.delete_if::<O>(slot, &|size| is_alone || fits(size))? {
@@ -138,8 +137,11 @@ impl<S: Schema> WriteTx<'_, S> {
         let limits = self.limits();
         // Another call still makes progress, so that deletions in several tables work in portions.
         let may_exceed = is_first && !self.portion_ends.contains(&object);
+        // One object is exempt from the log's limit.
+        let is_alone = self.bytes() == 0;
         move |Size { changes, bytes }| {
-            changes <= limits.portion_changes && bytes <= limits.portion_bytes
+            is_alone && changes == 1
+                || changes <= limits.portion_changes && bytes <= limits.portion_bytes
                 || may_exceed && changes <= limits.changes && bytes <= limits.bytes
         }
     }

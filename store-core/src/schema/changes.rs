@@ -179,6 +179,10 @@ impl<S: Schema> Payload for Changes<S> {
         after > before
     }
 
+    fn exempt_len(&self) -> usize {
+        exempt_len(self)
+    }
+
     /// Replaces deleted objects by their tombstones, if those can be read back.
     fn shortened(&self) -> Option<Self> {
         let shorten = |event: &Event<S>| match event {
@@ -232,4 +236,10 @@ impl<S: Schema> Payload for Changes<S> {
     fn check_formats(formats: &[u8]) -> Result<(), DecodeError> {
         schema::check_formats::<S>(formats)
     }
+}
+
+/// Returns the size of the largest deletion, which does not count towards the log's limit.
+pub(crate) fn exempt_len<S: Schema>(changes: &[Event<S>]) -> usize {
+    let deletions = changes.iter().filter(|it| matches!(it, Event::Deleted(_)));
+    deletions.map(S::encoded_change_len).max().unwrap_or(0)
 }

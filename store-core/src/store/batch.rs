@@ -8,7 +8,7 @@ use crate::commit::transaction::OpenTransaction;
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
+use crate::schema::changes::{Changes, exempt_len};
 use crate::store::Store;
 use crate::wait::pending::Pending;
 
@@ -184,18 +184,20 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         items: &'i [I],
         mut apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
     ) -> Result<Vec<&'i I>, TransactionError<Never>> {
-        let mut refused_above = usize::MAX;
+        let (mut refused_above, mut may_exempt) = (usize::MAX, true);
         loop {
             let mut too_large = Vec::new();
             let result = self.batch(|batch| {
                 for item in items {
                     let mut fits = true;
                     let _undone: Result<(), Option<E>> = batch.step(|tx| {
-                        let before = tx.bytes();
+                        let (before, earlier) = (tx.bytes(), tx.changes().len());
                         tx.has_met_too_large = false;
                         let applied = apply(tx, item);
+                        let excess = (tx.bytes() - before).saturating_sub(tx.limits().bytes);
                         fits = match applied {
-                            Ok(()) => tx.bytes() - before <= tx.limits().bytes,
+                            Ok(()) if excess == 0 => true,
+                            Ok(()) => may_exempt && excess <= exempt_len(&tx.changes()[earlier..]),
                             Err(_) => !tx.has_met_too_large,
                         };
                         applied.map_err(Some)?;
@@ -213,6 +215,10 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                     if max < refused_above =>
                 {
                     refused_above = max;
+                }
+                // The log counts all bytes.
+                Err(TransactionError::Aborted(AbortReason::TooLarge { .. })) if may_exempt => {
+                    may_exempt = false;
                 }
                 Err(error) => return Err(error),
                 Ok(_) => return Ok(too_large),

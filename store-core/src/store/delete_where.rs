@@ -44,9 +44,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// If a rule refuses a deletion, or a transaction is not committed. Earlier portions stay deleted; the error counts their objects as
     /// [`steps`](BatchReport::steps). It is safe to call this again, unless the query has a limit.
     ///
-    /// The log stores each deleted object. So an object that is larger than the log's limit, for example because the limit was lowered,
-    /// fails with [`TooLarge`](crate::AbortReason::TooLarge). Replace it by a smaller one first.
-    ///
     /// # Panics
     /// If called inside a transaction of the same store, or if the query uses an index that the table does not have.
     ///

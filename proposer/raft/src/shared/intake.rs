@@ -179,7 +179,9 @@ impl Intake {
                     options.payload_bytes_max.min(STATE_BYTES_MAX)
                 };
                 let queued = options.queue_entries_max;
-                if size > max {
+                if size > max
+                    && (size > STATE_BYTES_MAX || size - proposal.payload.exempt_len() > max)
+                {
                     AbortReason::TooLarge { size, max }
                 } else if self.queue.len() >= queued {
                     AbortReason::Overloaded { queued }

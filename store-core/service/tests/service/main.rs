@@ -5,6 +5,7 @@ mod commands;
 mod expiry;
 mod follow;
 mod forwarding;
+mod large_deletions;
 mod member;
 mod names;
 mod ordinary_types;

@@ -91,6 +91,12 @@ impl Version {
             .then(|| Self(self.0 + (from - self.0).next_multiple_of(LEAP_UNIT) + LEAP_MIN + 1))
     }
 
+    /// Returns the smallest version from this leap on that also [follows](Version::follows) `before`, which is earlier.
+    #[cfg(unix)]
+    pub(crate) fn following(self, before: Self) -> Option<Self> {
+        before.leap_above(Self(self.0.saturating_sub(LEAP_MIN + 1)))
+    }
+
     /// Whether this version is that of a [leap](Version::leap_above), or comes after one.
     #[must_use]
     pub const fn has_leapt(self) -> bool {

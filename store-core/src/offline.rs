@@ -8,10 +8,10 @@ use std::any::Any;
 use std::io;
 use std::sync::Arc;
 
-use proposer::{DecodeError, LogPosition, Replica, RestoreError, Version};
+use proposer::{DecodeError, LogPosition, Replica, RestoreError};
 
 pub use self::inspected::{DroppedFields, FindDropped, Recode, load_inspected};
-use crate::commit::options::{StoreOptions, greatest_number};
+use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
 use crate::engine::Table;
 use crate::object::key::KeyBuf;
@@ -90,14 +90,9 @@ pub fn position<S: Schema>(state: &Snapshot<S>) -> LogPosition {
 #[must_use]
 pub fn fork(from: LogPosition) -> Option<LogPosition> {
     let options = StoreOptions::default();
-    let (leapt, epoch) = (
-        options.leap(Version::ZERO, greatest_number(from))?,
-        options.epoch_after(from.epoch),
-    );
     Some(LogPosition {
-        // Two forks may leap equally far. The last digits of an epoch are random.
-        version: Version::new(leapt.get() + epoch.get() % 100_000_000),
-        epoch,
+        version: options.first_version(from)?,
+        epoch: options.epoch_after(from.epoch),
         ..from
     })
 }

@@ -74,11 +74,14 @@ fn from_journal(
 
 /// Returns the first transaction of a new epoch. Its version also leaps above `newest`, because the lost versions may include a leap.
 fn new_epoch(replica: &Replica, last: LogPosition, newest: Version) -> Option<Proposal> {
-    let first = replica.new_epoch_after(last)?;
+    let first = replica.new_epoch_after(LogPosition {
+        version: newest,
+        ..last
+    })?;
     let id = ProposalId {
         term: last.term,
         incarnation: last.incarnation,
-        version: first.version.max(last.version.leap_above(newest)?),
+        version: first.version.following(last.version)?,
     };
     Some(Proposal {
         id,

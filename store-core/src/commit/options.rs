@@ -14,6 +14,10 @@ const EPOCH_BY_CLOCK_MAX: u64 = EPOCH_END - (1 << 32);
 const EPOCH_END: u64 = 1 << 63;
 /// The number of epochs among which a new one is chosen: a trillion, or 18 minutes of the clock.
 const EPOCH_SPREAD: u64 = 1 << 40;
+/// The random part of a leap that the clock cannot order: 18 minutes of the clock in microseconds.
+const LEAP_SPREAD: u64 = 1 << 30;
+/// The random part of the version of a first state: eight seconds of the clock.
+const FIRST_SPREAD: u64 = 1 << 23;
 
 /// Maximum size of a portion of deletions. Other writers wait while the store encodes and checks it.
 const PORTION_BYTES_MAX: usize = 256 << 10;
@@ -138,17 +142,30 @@ impl StoreOptions {
         let least = self.nanos().max(newest.next().get());
         let room = EPOCH_END.saturating_sub(least);
         let spread = (room >> 10).clamp(1, EPOCH_SPREAD);
-        // The standard library's hasher has random keys.
-        Epoch::new(least + RandomState::new().hash_one(least) % spread)
+        Epoch::new(least + random_below(spread))
     }
 
     /// Returns a version that follows `from`, and that a lost history has not used, although it went on after `known`.
     ///
     /// Nobody knows how far that history went, or whether it leapt itself. So the version also exceeds the clock in microseconds, which
     /// runs faster than a log commits. JSON programs read such numbers exactly until the year 2255.
+    ///
+    /// Soon after a leap, the version is ahead of the clock. A random part then separates two leaps from one state.
     pub(crate) fn leap(&self, from: Version, known: Version) -> Option<Version> {
-        let clock = Version::new(self.nanos() / 1_000);
-        from.leap_above(known.max(clock))
+        let (clock, known) = (self.nanos() / 1_000, known.max(from).get());
+        let used = if known > clock {
+            known.saturating_add(random_below(LEAP_SPREAD))
+        } else {
+            clock
+        };
+        from.leap_above(Version::new(used))
+    }
+
+    /// Returns the version of a new history's first state, which has the content of a state at `saved`. It is also a term that the lost
+    /// history has not reached. No transaction precedes it, so even two starts at the same time can differ.
+    pub(crate) fn first_version(&self, saved: LogPosition) -> Option<Version> {
+        let passed = self.passed_term(saved)?;
+        Some(Version::new(passed.get() + random_below(FIRST_SPREAD)))
     }
 
     /// Returns a term that a lost history has not reached, although it went on after `saved`. Terms leap like versions.
@@ -156,6 +173,11 @@ impl StoreOptions {
         let passed = self.leap(Version::ZERO, greatest_number(saved))?;
         Some(Term::new(passed.get()))
     }
+}
+
+fn random_below(end: u64) -> u64 {
+    // The standard library's hasher has random keys.
+    RandomState::new().hash_one(end) % end
 }
 
 /// Returns the greatest version or fencing token that a history had used at a position.

@@ -3,7 +3,7 @@
 use std::iter;
 use std::sync::Arc;
 
-use proposer::{Applied, FirstState, LogPosition, Proposal, Replica as _, RestoreError, Version};
+use proposer::{Applied, FirstState, LogPosition, Proposal, Replica as _, RestoreError, Term};
 
 use super::StoreState;
 use crate::commit::encoded;
@@ -141,11 +141,11 @@ impl<S: Schema> StoreState<S> {
     ) -> Result<FirstState, RestoreError> {
         let (origin, tables) =
             saved::load::<S>(from, &mut |_| {}, &|it, _| Ok(it), Tables::filled)?;
-        let passed = self.options.passed_term(origin);
-        let passed = passed.ok_or_else(|| saved::too_large(origin.version))?;
+        let version = self.options.first_version(origin);
+        let version = version.ok_or_else(|| saved::too_large(origin.version))?;
         let position = LogPosition {
             // The position has no term yet, so the version carries it into a backup of this state.
-            version: Version::new(passed.get()),
+            version,
             epoch: self.options.epoch_after(origin.epoch),
             ..LogPosition::default()
         };
@@ -153,6 +153,6 @@ impl<S: Schema> StoreState<S> {
         let first = FirstState::new(origin, move |out| {
             saved::save(&state, &Unchecked::default(), out, &mut |_| {}).map(drop)
         });
-        Ok(first.after_term(passed))
+        Ok(first.after_term(Term::new(version.get())))
     }
 }

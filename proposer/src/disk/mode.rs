@@ -74,7 +74,11 @@ impl From<Tampered> for io::Error {
 
 /// The file `data-key` cannot be used. The text has the advice for a single node.
 #[derive(Debug, thiserror::Error)]
-#[error("{}; restore `data-key` from a backup of this directory", self.what())]
+#[error(
+    "{}. Keep the directory. If you have a copy of its file `data-key`, put that back. Otherwise nothing in it can be read, so start an empty \
+     directory from your newest backup, which needs only your key",
+    self.what()
+)]
 pub(crate) enum DataKeyError {
     Missing,
     Damaged,

@@ -43,13 +43,15 @@ pub(crate) fn salvage(
     let noted = LogEnd::noted(state_dir).map(|end| end.version);
     let mut newest = noted.max(restored.damaged.map(|(version, _)| version));
     let mut epochs: BTreeSet<_> = restored.position.iter().map(|it| it.epoch).collect();
+    let mut intact = replica.log_position().version;
     survey(vault, &files, |file, item| {
         let position = position_of(file, &item)?;
         newest = newest.max(Some(position.version));
+        intact = intact.max(position.version);
         epochs.insert(position.epoch);
         Ok(true)
     })?;
-    restore_backup(state_dir, replica, &epochs)?;
+    restore_backup(state_dir, replica, &epochs, intact)?;
     let mut reached = replica.log_position();
     let first = reached.version;
     survey(vault, &files, |file, item| {
@@ -89,11 +91,12 @@ fn position_of(file: &LogFile, item: &Item) -> Result<LogPosition, StartError> {
 }
 
 /// Restores the backup in the directory, if there is one and it is newer than the replica. Its epoch must be one of the directory's, if
-/// that still shows any.
+/// that still shows any. `intact` is the greatest version in an intact file.
 fn restore_backup(
     state_dir: &StateDir,
     replica: &Replica,
     epochs: &BTreeSet<Epoch>,
+    intact: Version,
 ) -> Result<(), StartError> {
     let path = state_dir.path().join(BACKUP);
     let Some(file) = if_found(File::open(&path)).map_err(failed(&path))? else {
@@ -105,10 +108,17 @@ fn restore_backup(
     });
     match restored {
         Ok((position, _)) if epochs.is_empty() || epochs.contains(&position.epoch) => Ok(()),
-        Ok(_) => {
-            let what = "this backup is of another epoch than the journal. Move it elsewhere, and then either salvage the directory \
-                        without it, or restore the backup alone";
-            Err(incompatible(&path, what.to_owned()))
+        Ok((LogPosition { epoch, version, .. }, _)) => {
+            let advice = if version > intact && Some(&epoch) > epochs.last() {
+                "It is newer than all that is intact here. If it is a backup of this store, restore it alone, and not this directory"
+            } else {
+                "Unless you want to go back to it, move it elsewhere, and salvage the directory without it"
+            };
+            let what = format!(
+                "this backup is of another epoch than the journal: it has version {version} in epoch {epoch}, and the journal's intact \
+                 files reach at most version {intact}. {advice}"
+            );
+            Err(incompatible(&path, what))
         }
         Err(RestoreError::Older { .. }) => Ok(()),
         Err(mut source) => {

@@ -17,7 +17,8 @@ use crate::{NewerFormat, StartError};
 /// The only member of a cluster has nobody to copy from. A saved state is safe for it, because loading one makes the versions leap.
 pub const ADVICE: &str = "Keep this directory, but do not repair it or start from a copy of it. Instead, remove this member from the cluster, \
     and join anew with an empty directory. If the other members have no quorum, first force a new cluster from one of them. If there is no \
-    other member, bootstrap a new cluster in an empty directory, and load the last state that you saved into it";
+    other member, bootstrap a new cluster in an empty directory, and load the last state that you saved into it. Before that, \
+    if your program has the subcommand `check`, run it on this directory: it says how to export the intact transactions, which may be newer";
 
 /// Returns the error for a damaged or missing file of a member.
 pub fn damaged(path: impl Display, what: impl Display) -> StartError {

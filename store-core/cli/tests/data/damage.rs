@@ -3,7 +3,7 @@
 //! The rule: the result has every transaction that the intact files can rebuild. If history is lost, no version or watch position is used
 //! again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use std::sync::Arc;
 use proposer::testing::power_loss::{Run, simulate};
 use proposer::testing::{Random, for_each_seed};
 use proposer::{Journal, JournalOptions, Key, Loopback, StartError};
+use proposer_raft::RaftBuilder;
 use proposer_raft::testing::TestCluster;
 use proposer_testing::is_linux_or_skip;
 use store_core::{Changes, Digest, Position, Store, Watch};
@@ -62,6 +63,7 @@ impl History {
         }
         let mut files = files(&site.path("data"));
         files.retain(|path, _| !path.ends_with("lock") && !path.ends_with("reserve"));
+        // `the_advice_works_without_the_data_key` damages this one.
         files.retain(|path, _| !path.ends_with("data-key"));
         Self {
             site,
@@ -225,6 +227,133 @@ fn the_advice_works_for_an_encrypted_journal() {
     for_each_seed(COMMAND, 1, |seed| {
         damage_each_file(seed, Some([7; 32].into()));
     });
+}
+
+/// The advice named a backup of the directory, which no guide had asked for.
+#[test]
+fn the_advice_works_without_the_data_key() {
+    let history = History::new(&mut Random::new(0), Some([7; 32].into()));
+    let (site, key) = (&history.site, history.key.as_ref());
+    let (data, file) = (site.path("data"), site.path("data/data-key"));
+    let whole = fs::read(&file).unwrap();
+    let mut flipped = whole.clone();
+    flipped[70] ^= 1;
+    fs::write(site.path("newest.backup"), &history.backup.0).unwrap();
+    for content in [Some(&flipped[..]), Some(&whole[..9]), None] {
+        history.lay(&file, content);
+        let start = || open(&data, key).and_then(Store::new);
+        for advice in [
+            start().unwrap_err().to_string(),
+            history.run("check").unwrap_err(),
+        ] {
+            assert_has(&advice, "a copy of its file `data-key`, put that back");
+            assert_has(&advice, "start an empty directory from your newest backup");
+        }
+        let new = open(&site.path("new"), key).unwrap();
+        let restored = Store::new(new.bootstrap_from(site.path("newest.backup")));
+        history.check_rule(restored.ok(), history.backup.1);
+        fs::write(&file, &whole).unwrap();
+        assert_eq!(start().unwrap().view().digest(), history.last().1);
+    }
+}
+
+/// The advice led to the last backup, although the log had later writes.
+#[test]
+fn the_advice_for_a_lone_member_leads_to_its_intact_writes() {
+    let site = Site::new();
+    let dir = site.path("data");
+    let cluster = TestCluster::start_with(1, move |_, it| it.dir(&dir), Store::<Tables>::new);
+    let member = cluster.leader();
+    add(&member.store, 1, "intact");
+    let intact = member.store.view().digest();
+    add(&member.store, 2, "broken");
+    add(&member.store, 3, "last");
+    let (id, lost) = (member.id, member.store.view().version());
+    cluster.stop(id);
+    drop(member);
+    let (file, mut bytes) = files(&site.path("data/log/log")).pop_last().unwrap();
+    let at = bytes.windows(6).position(|it| it == b"broken").unwrap();
+    bytes[at] ^= 1;
+    fs::write(file, bytes).unwrap();
+
+    let advice = cluster
+        .restart_with(id, RaftBuilder::bootstrap)
+        .unwrap_err();
+    assert_has(
+        &advice.to_string(),
+        "the subcommand `check`, run it on this directory",
+    );
+    let advice = site.run::<Tables>("check data").unwrap_err();
+    let (version, _) = advice
+        .split_once("`export --at ")
+        .unwrap()
+        .1
+        .split_once('`')
+        .unwrap();
+    let export = site.run::<Tables>(&format!("export --at {version} data"));
+    site.import::<Tables>(export.unwrap()).unwrap();
+    let restore = |it: RaftBuilder<_>| {
+        it.dir(site.path("new"))
+            .backup(site.path("new.backup"))
+            .bootstrap()
+    };
+    let view = cluster.restart_with(id, restore).unwrap().store.view();
+    assert!(view.digest() == intact && view.version() > lost);
+}
+
+/// The error offered two ways without versions, and the first one lost writes.
+#[test]
+fn the_advice_for_a_backup_that_is_newer_than_the_directory_leads_to_that_backup() {
+    let (site, mut saved) = (Site::new(), Vec::new());
+    let data = site.path("data");
+    let journal = Arc::new(open(&data, None).unwrap());
+    let store = Store::new(Arc::clone(&journal)).unwrap();
+    add(&store, 1, "ant");
+    store.save(&mut saved).unwrap();
+    add(&store, 2, "bee");
+    journal.compact_now().unwrap();
+    store.restore(&*saved).unwrap();
+    add(&store, 3, "late");
+    store.backup().to_file(data.join("backup")).wait().unwrap();
+    store.close();
+    fs::remove_file(files(&data.join("log")).pop_last().unwrap().0).unwrap();
+
+    let start = |from: &Path| Store::new(open(&site.path("new"), None)?.bootstrap_from(from));
+    let advice = start(&data).unwrap_err().to_string();
+    assert_has(&advice, "it has version 4 in epoch");
+    assert_has(
+        &advice,
+        "at most version 2. It is newer than all that is intact here",
+    );
+    assert_has(&advice, "restore it alone");
+    let restored = start(&data.join("backup")).unwrap();
+    assert_eq!(restored.view().digest(), store.view().digest());
+}
+
+/// For 18 minutes after a leap, the clock separated nothing, and a stale copy overwrote a newer write.
+#[test]
+fn starts_from_one_source_differ_soon_after_a_leap() {
+    let site = Site::new();
+    fill(&site.journal());
+    let start = |name: &str, from: &str| {
+        let new = open(&site.path(name), None).unwrap();
+        Store::new(new.bootstrap_from(site.path(from))).unwrap()
+    };
+    let salvaged = start("salvaged", "data");
+    salvaged
+        .backup()
+        .to_file(site.path("backup"))
+        .wait()
+        .unwrap();
+    salvaged.close();
+    for source in ["backup", "salvaged"] {
+        let versions = (0..4).map(|run| start(&format!("{source}-{run}"), source).view().version());
+        let versions: BTreeSet<_> = versions.map(store_core::Version::get).collect();
+        // Two of them are equal in one run of three thousand.
+        assert!(versions.len() > 2, "{versions:?}");
+        let least = salvaged.view().version().get() + 1_000_000_000;
+        assert!(versions.iter().all(|it| (least..1 << 53).contains(it)));
+    }
 }
 
 #[test]

@@ -102,6 +102,8 @@ pub enum ForwardError {
 pub struct ClusterStats {
     /// The ID of this member.
     pub id: u64,
+    /// The ID of the cluster, as text. `None` if the member belongs to none yet, or its log has no such IDs.
+    pub cluster_id: Option<String>,
     /// The newest term.
     pub term: Term,
     /// Number of elections with a winner that this member has seen since its start.

@@ -267,3 +267,23 @@ fn a_leader_of_the_previous_release_is_named_when_a_follower_changes_the_members
     );
     assert_eq!(leader.raft.members().len(), 3);
 }
+
+#[test]
+fn members_of_an_earlier_release_count_for_the_quorum_of_a_force() {
+    let network = InProcess::new();
+    let transport = move |id| ToPreviousRelease(network.member(&format!("member-{id}")));
+    let cluster =
+        TestCluster::start_with(3, move |id, member| member.transport(transport(id)), record);
+    let (own, ended) = (cluster.follower().id, cluster.leader().raft.cluster_id());
+    let force = || {
+        cluster.restart_with(own, |it| {
+            it.force_new_cluster_from(own, ended.unwrap()).join()
+        })
+    };
+    let error = force().err().unwrap().to_string();
+    assert!(error.contains("3 of 3 members can continue"), "{error}");
+    for other in cluster.members() {
+        cluster.stop(other.id);
+    }
+    assert!(force().is_ok());
+}

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType::{self, Counter, Gauge, Histogram};
-use proposer::{ClusterStats, LogStats, MemberStats};
+use proposer::{ClusterStats, Epoch, LogStats, MemberStats};
 use store_core::{Kind, Schema, Stats, Store};
 use store_service::{
     CommandStats, Commands, Receipt, ReconcilerStats, ReconcilerStatus, TypedCommand,
@@ -170,8 +170,10 @@ impl<S: Schema> Collector for Metrics<S> {
         if let Some(log) = self.store.log_stats() {
             encode_log(&mut out, log)?;
         }
-        if let Some(cluster) = self.store.cluster() {
-            let stats = cluster.stats();
+        let cluster = self.store.cluster().map(proposer::Cluster::stats);
+        let id = cluster.as_ref().and_then(|it| it.cluster_id.as_deref());
+        encode_history(&mut out, view.has_state().then(|| view.epoch()), id)?;
+        if let Some(stats) = cluster {
             encode(&mut out, CLUSTER, [(None, stats.clone())])?;
             encode(
                 &mut out,
@@ -219,6 +221,25 @@ fn encode_log(out: &mut DescriptorEncoder<'_>, log: LogStats) -> fmt::Result {
         log.last_checkpoint.map(|time| (None, time)),
     )?;
     encode(out, LOG, [(None, log)])
+}
+
+/// A member without a state has no `epoch`.
+fn encode_history(
+    out: &mut DescriptorEncoder<'_>,
+    epoch: Option<Epoch>,
+    cluster: Option<&str>,
+) -> fmt::Result {
+    let help = "Always 1. Its labels name the cluster and the epoch of the state.";
+    let mut family = out.encode_descriptor("store_epoch_info", help, None, Gauge)?;
+    let Some(epoch) = epoch else { return Ok(()) };
+    // Not `cluster`, which many installations of Prometheus add to each series.
+    let labels = [
+        label("cluster_id", cluster.unwrap_or_default()),
+        ("epoch", epoch.to_string()),
+    ];
+    family
+        .encode_family(&labels.as_slice())?
+        .encode_gauge(&1_u64)
 }
 
 fn encode_differences(out: &mut DescriptorEncoder<'_>, members: &[MemberStats]) -> fmt::Result {

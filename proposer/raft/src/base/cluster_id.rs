@@ -36,6 +36,15 @@ impl ClusterId {
     pub(crate) const fn while_ending(self) -> Self {
         Self(self.0 & !1)
     }
+
+    /// Undoes [`while_ending`](Self::while_ending).
+    pub(crate) const fn before_ending(self) -> Self {
+        Self(self.0 | 1)
+    }
+
+    pub(crate) const fn is_ending(self) -> bool {
+        self.0 & 1 == 0
+    }
 }
 
 impl fmt::Display for ClusterId {

@@ -4,6 +4,8 @@
 //! suffice: a member that lost its disk and one that never ran are a majority of three. A member that takes over a journal founds in its
 //! place (`takeover.rs`).
 //!
+//! The request says whether the cluster would be empty. So one member that forbids an empty cluster prevents it.
+//!
 //! # From a backup
 //! Only the founder's backup counts, so members cannot diverge. It is installed like a saved state from a leader, in place of the log's
 //! first entry. So the log never reaches back to the beginning, and every other member gets a saved state. The rename of that state is the
@@ -12,6 +14,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures_util::future::join_all;
 use openraft::Snapshot;
@@ -23,6 +26,7 @@ use crate::base::fatal::cause;
 use crate::base::sync::lock;
 use crate::base::types::{Vote, nobody};
 use crate::member::Member;
+use crate::member::protocol::Origin;
 use crate::member::protocol::dialer::Dialer;
 use crate::member::protocol::link::Link;
 use crate::shared::MemberState;
@@ -103,10 +107,16 @@ pub(crate) async fn found(
     let Some(list) = list.filter(|list| list.keys().next() == Some(&member.shared.id)) else {
         return;
     };
+    let shared = &member.shared;
+    let origin = match shared.backup.get() {
+        Some(backup) => Origin::Backup(*backup),
+        None if shared.forbids_empty.load(Ordering::Relaxed) => return,
+        None => Origin::Empty,
+    };
     let mut links = links_to_others(&member.dialer, list);
     while storage.is_empty() {
         let founded = async {
-            agree(&member.shared, &storage, list, &mut links).await?;
+            agree(shared.id, &storage, list, origin, &mut links).await?;
             initialize(&member, list.clone(), first_state.clone()).await
         };
         let Err(error) = founded.await else {
@@ -115,7 +125,7 @@ pub(crate) async fn found(
             }
             return;
         };
-        pause(&member.shared, error.to_string()).await;
+        pause(shared, error.to_string()).await;
     }
 }
 
@@ -142,16 +152,17 @@ pub(crate) async fn pause(shared: &MemberState, why: String) {
 
 /// Asks all other members, and gives the cluster its ID.
 pub(crate) async fn agree(
-    shared: &MemberState,
+    own: u64,
     storage: &Storage,
     list: &BTreeMap<u64, String>,
+    origin: Origin,
     links: &mut [Link],
 ) -> io::Result<()> {
     let mut asked = Vec::new();
-    let others = list.iter().filter(|(id, _)| **id != shared.id);
+    let others = list.iter().filter(|(id, _)| **id != own);
     for ((id, address), link) in others.zip(links) {
         asked.push(async move {
-            let answer = link.ask_to_found(list, shared.backup.get()).await;
+            let answer = link.ask_to_found(list, origin).await;
             answer.map_err(|error| io::Error::other(format!("member {id} at {address}: {error}")))
         });
     }

@@ -20,8 +20,9 @@ use crate::base::sync::lock;
 use crate::member::Member;
 use crate::member::founding::{agree, links_to_others, pause};
 use crate::member::leader_duties::answer_readers;
+use crate::member::protocol::Origin;
 use crate::member::protocol::dialer::Dialer;
-use crate::member::protocol::server::refuse_all;
+use crate::member::protocol::first_frame::refuse_all;
 use crate::shared::{MemberState, Question};
 use crate::storage::Storage;
 
@@ -54,7 +55,7 @@ pub(crate) async fn await_others(
 ) {
     let agreed = async {
         let mut links = links_to_others(dialer, list);
-        while let Err(error) = agree(shared, storage, list, &mut links).await {
+        while let Err(error) = agree(shared.id, storage, list, Origin::Journal, &mut links).await {
             // Only the members of a cluster report what they have stored. It says nothing about a journal, which has never been a member.
             let is_missed = !storage.stored.positions().is_empty();
             storage.stored.retain(|_| false);
@@ -90,7 +91,7 @@ pub(crate) async fn await_others(
         biased;
         () = agreed => *lock(&shared.not_founded) = None,
         () = hold_requests => {}
-        never = refuse_all(&*dialer.transport, &refusal) => match never {},
+        never = refuse_all(&*dialer.transport, refusal) => match never {},
     }
 }
 

@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::{fmt, io};
 
 use proposer::log::{failed, has_log};
@@ -13,6 +14,7 @@ use proposer::{Key, MemberId, Payload, StartError};
 use crate::base::cluster_id::ClusterId;
 use crate::base::options::RaftOptions;
 use crate::member::founding::warn_without_journal;
+use crate::member::recovery::Force;
 use crate::member::thread::Begin;
 use crate::raft::Raft;
 use crate::storage::Storage;
@@ -36,6 +38,7 @@ use crate::transport::tls::Tls;
 /// | to | call |
 /// |---|---|
 /// | start or restart a member | [`members`](Self::members), [`dir`](Self::dir) and [`open`](Self::open) |
+/// | never begin empty after all directories were lost | also [`forbid_empty_bootstrap`](Self::forbid_empty_bootstrap) |
 /// | continue with the data of a journal | also [`take_over_from`](Self::take_over_from) |
 /// | start a new cluster from a backup | also [`backup`](Self::backup) |
 /// | encrypt the directory | also [`key`](Self::key) |
@@ -60,6 +63,7 @@ pub(crate) struct Settings {
     backup: Option<PathBuf>,
     backup_key: Option<Key>,
     takes_over: bool,
+    forbids_empty: bool,
     /// The member that must have the journal.
     founder: Option<MemberId>,
     /// The member that continues alone, and the cluster that it ends.
@@ -86,6 +90,7 @@ impl<T: Payload> Raft<T> {
                 backup: None,
                 backup_key: None,
                 takes_over: false,
+                forbids_empty: false,
                 founder: None,
                 force: None,
                 listen: None,
@@ -100,7 +105,8 @@ impl<T: Payload> Raft<T> {
 impl<T: Payload> RaftBuilder<T> {
     /// Lists the first members with their addresses, including this one. Give all first members the same list.
     ///
-    /// A later member lists itself and the current members. Only [`open`](Self::open) uses the other members in the list.
+    /// A later member lists itself and the current members. Only [`open`](Self::open) and a [force](Self::force_new_cluster_from) use the
+    /// other members in the list.
     pub fn members(mut self, members: &[(MemberId, impl AsRef<str>)]) -> Self {
         let members = members
             .iter()
@@ -118,11 +124,23 @@ impl<T: Payload> RaftBuilder<T> {
         self
     }
 
+    /// Forbids bootstrapping an empty cluster. Use it for every start but the first: if all members lose their directories, or start
+    /// without their volumes, they would otherwise begin empty and acknowledge writes.
+    ///
+    /// A member without data then waits, has no state, and logs what the operator can do. It still starts from a [backup](Self::backup),
+    /// takes part in a [takeover](Self::take_over_from), and can be [added](Raft::add_member). One first member with this setting suffices
+    /// to prevent an empty cluster.
+    pub const fn forbid_empty_bootstrap(mut self) -> Self {
+        self.settings.forbids_empty = true;
+        self
+    }
+
     /// Returns a member that bootstraps a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
     ///
     /// The cluster is bootstrapped once **all** listed members run with empty storage. After that, the log alone defines the members, so
     /// the list never undoes a removal. A member that has lost its storage bootstraps no second cluster, unless the list names no other
-    /// member. It stops when the others tell it what it has forgotten.
+    /// member. It stops when the others tell it what it has forgotten. If all members have lost their storage, only
+    /// [`forbid_empty_bootstrap`](Self::forbid_empty_bootstrap) prevents a second cluster.
     ///
     /// A later member waits for [`Raft::add_member`] or [`Raft::replace_member`].
     ///
@@ -194,8 +212,7 @@ impl<T: Payload> RaftBuilder<T> {
     /// Ends the cluster `ended`, and lets `survivor` continue as the only member of a new one. Use it after a majority was lost for good,
     /// because the remaining members can no longer commit. If several remain, choose the one with the newest log.
     ///
-    /// A member logs the ID of its cluster at each start, and [`Raft::cluster_id`] returns it. All members may have this setting, and it
-    /// may stay:
+    /// A member logs the ID of its cluster at each start, and [`Raft::cluster_id`] returns it. All members may have this setting:
     ///
     /// | the storage belongs to | the start |
     /// |---|---|
@@ -206,10 +223,12 @@ impl<T: Payload> RaftBuilder<T> {
     /// The survivor keeps all transactions in its log. Those that only lost members had are gone, even if they were acknowledged. So the
     /// start begins a new epoch with an empty transaction, whose version leaps. No watch resumes from before it.
     ///
-    /// The start fails, and changes nothing, if a majority still runs. Members that are empty or cannot be reached do not count.
+    /// The survivor first asks every member in its log and in its [list](Self::members). The start fails, and changes nothing, if a
+    /// majority runs, or if any answer shows a newer log, another force in progress, or another cluster, which may have succeeded this one.
+    /// Members that are empty, or give no answer within five seconds, do not count.
     ///
-    /// Never start the lost members with their storage and without this setting. The survivor ignores them, but together they may still
-    /// have a quorum.
+    /// No rule can see a member that is stopped or cut off. So **remove the setting afterwards, and destroy the other members' storage.**
+    /// Otherwise an old copy of the survivor's directory can force again, and the lost members may together still have a quorum.
     pub const fn force_new_cluster_from(mut self, survivor: MemberId, ended: ClusterId) -> Self {
         self.settings.force = Some((survivor, ended));
         self
@@ -313,7 +332,8 @@ impl<T: Payload> RaftBuilder<T> {
                 "`force_new_cluster_from` needs `open` in place of `force_new_cluster`",
             ));
         }
-        self.build(Begin::Alone(None))
+        let force = self.settings.force_of(None)?;
+        self.build(Begin::Alone(force))
     }
 }
 
@@ -321,25 +341,30 @@ impl<T: Payload> RaftBuilder<T> {
     fn build(self, begin: Begin) -> Result<Raft<T>, StartError> {
         let settings = self.settings;
         let (transport, storage) = settings.open()?;
-        settings.check_founder(&storage, begin)?;
-        let begin = settings.forced(&storage)?.unwrap_or(begin);
+        settings.check_founder(&storage, &begin)?;
+        let mut begin = settings.forced(&storage)?.unwrap_or(begin);
         let begins_empty =
             begin == Begin::Bootstrap && storage.is_empty() && settings.backup.is_none();
-        if begins_empty && settings.takes_over {
+        if begins_empty && settings.forbids_empty {
+            begin = Begin::Join;
+        } else if begins_empty && settings.takes_over {
             warn_without_journal();
         }
         let backup = settings.backup.map(|path| BackupFile {
             path,
             key: settings.backup_key,
         });
-        Ok(Raft::new(
+        let raft = Raft::new(
             settings.id,
             transport,
             storage,
             settings.options,
             begin,
             backup,
-        ))
+        );
+        let forbids_empty = &raft.shared.forbids_empty;
+        forbids_empty.store(settings.forbids_empty, Ordering::Relaxed);
+        Ok(raft)
     }
 }
 
@@ -388,7 +413,7 @@ impl Settings {
     }
 
     /// Fails if the storage contradicts `take_over_from`. No cluster is bootstrapped unless all listed members start.
-    fn check_founder(&self, storage: &Storage, begin: Begin) -> Result<(), StartError> {
+    fn check_founder(&self, storage: &Storage, begin: &Begin) -> Result<(), StartError> {
         let Some(founder) = self.founder.filter(|_| self.backup.is_none()) else {
             return Ok(());
         };
@@ -417,6 +442,11 @@ impl Settings {
         Ok(())
     }
 
+    fn force_of(&self, named: Option<ClusterId>) -> Result<Force, StartError> {
+        let listed = self.list()?.unwrap_or_default();
+        Ok(Force { named, listed })
+    }
+
     /// Returns how the member begins if `force_new_cluster_from` applies to its storage.
     fn forced(&self, storage: &Storage) -> Result<Option<Begin>, StartError> {
         let Some((survivor, ended)) = self.force else {
@@ -425,7 +455,7 @@ impl Settings {
         let own = storage.cluster_id();
         let is_ended = own == Some(ended) || own == Some(ended.while_ending());
         match (is_ended, survivor == self.id) {
-            (true, true) => return Ok(Some(Begin::Alone(Some(ended)))),
+            (true, true) => return Ok(Some(Begin::Alone(self.force_of(Some(ended))?))),
             (true, false) => {
                 let what = format!(
                     "it belongs to cluster {ended}, which `force_new_cluster_from` ends with member {survivor} as the survivor. Keep the \

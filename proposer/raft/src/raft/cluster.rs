@@ -62,6 +62,7 @@ impl<T: Payload> Cluster for Raft<T> {
     fn stats(&self) -> ClusterStats {
         let mut stats = ClusterStats::default();
         stats.id = self.shared.id;
+        stats.cluster_id = self.cluster_id().map(|id| id.to_string());
         stats.term = self.term();
         stats.elections = lock(&self.shared.elections).count;
         stats.certificate_expiry = self

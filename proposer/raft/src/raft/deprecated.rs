@@ -6,6 +6,7 @@ use std::sync::Arc;
 use proposer::{Key, MemberId, Payload, StartError};
 
 use crate::base::options::RaftOptions;
+use crate::member::recovery::Force;
 use crate::member::thread::Begin;
 use crate::raft::Raft;
 use crate::storage::Storage;
@@ -124,7 +125,7 @@ impl<T: Payload> Raft<T> {
             Arc::new(transport),
             storage,
             options,
-            Begin::Alone(None),
+            Begin::Alone(Force::default()),
             None,
         )
     }

@@ -62,6 +62,8 @@ pub(crate) struct MemberState {
     pub(crate) first_members: OnceLock<BTreeMap<u64, String>>,
     /// The position of the backup from which this member expects the cluster to be founded.
     pub(crate) backup: OnceLock<LogPosition>,
+    /// Whether this member takes part in founding a cluster only if that begins with data.
+    pub(crate) forbids_empty: AtomicBool,
     /// Why the last attempt to found the cluster has failed.
     pub(crate) not_founded: Mutex<Option<String>>,
     pub(crate) elections: Mutex<Elections>,
@@ -145,6 +147,7 @@ impl MemberState {
             campaign: Campaign::default(),
             first_members: OnceLock::new(),
             backup: OnceLock::new(),
+            forbids_empty: AtomicBool::new(false),
             not_founded: Mutex::default(),
             elections: Mutex::default(),
             confirm,
@@ -299,7 +302,13 @@ impl MemberState {
 
     /// Returns the error for a member without a cluster, with the reason why none is founded if it knows one.
     pub(crate) fn without_cluster(&self) -> String {
-        let what = "this member belongs to no cluster yet; start all first members, or let the leader add it";
+        let what = if self.forbids_empty.load(Ordering::Relaxed) {
+            "this member belongs to no cluster yet, and may not bootstrap an empty one. If it is new, let the leader add it. If it had data, \
+             check that its volume is mounted. If all members have lost their data, start them from a backup. Only if the cluster has never \
+             existed, allow an empty one for the first start"
+        } else {
+            "this member belongs to no cluster yet; start all first members, or let the leader add it"
+        };
         match &*lock(&self.not_founded) {
             Some(why) => format!("{what} ({why})"),
             None => what.to_owned(),

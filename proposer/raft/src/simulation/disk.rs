@@ -1,10 +1,10 @@
 //! A disk that takes its time, may hang or fail, and forgets what it has not written when the power fails.
 
 use std::collections::VecDeque;
-use std::io;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use std::{fs, io};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -62,6 +62,23 @@ impl Disk {
     pub(super) fn new(random: Random) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let log = Arc::new(LateLog::open(&dir, random));
+        Self { dir, log }
+    }
+
+    /// Returns a disk with the same durable content.
+    pub(super) fn copy(&self) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("log")).unwrap();
+        for folder in ["", "log"] {
+            for file in fs::read_dir(self.dir.path().join(folder)).unwrap() {
+                let file = file.unwrap();
+                if file.file_type().unwrap().is_file() {
+                    fs::copy(file.path(), dir.path().join(folder).join(file.file_name())).unwrap();
+                }
+            }
+        }
+        let log = LateLog::open(&dir, lock(&self.log.durable).random.clone());
+        let log = Arc::new(log);
         Self { dir, log }
     }
 

@@ -34,7 +34,7 @@
 //!
 //! `world/leadership.rs` has a simulation of its own, with the rules for stalling disks, handovers, leases and reads. A third one
 //! founds a cluster from a backup while the power fails. A fourth forces a new cluster, and restarts it with the settings for a bootstrap,
-//! a backup, a takeover and the force left in place.
+//! a backup, a takeover and the force left in place. `world/mistaken_forces.rs` has the rules for forces that contradict each other.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify cluster` sets them.
 
@@ -154,11 +154,17 @@ fn founding_from_a_backup_survives_power_failures() {
 }
 
 #[test]
-fn a_one_time_setting_may_stay() {
+fn a_one_time_setting_acts_only_once() {
     let command = "cargo test --workspace --lib simulation::a_one_time";
     for_each_seed(command, 2, |seed| {
         run(seed, World::keep_one_time_settings);
     });
+}
+
+#[test]
+fn no_force_splits_a_cluster_or_discards_what_a_running_member_has() {
+    let command = "cargo test --workspace --lib simulation::no_force";
+    for_each_seed(command, 8, |seed| run(seed, World::force_by_mistake));
 }
 
 #[test]

@@ -120,6 +120,8 @@ pub(super) struct Node {
     pub(super) backup: Option<PathBuf>,
     /// The survivor and the cluster of a force, which stay set.
     pub(super) force: Option<(MemberId, ClusterId)>,
+    /// The members in the list of a later member, if it has one.
+    pub(super) listed: Vec<MemberId>,
     /// Whether each start names member 1 in `take_over_from`.
     pub(super) takes_over: bool,
     /// Whether each start has another election timeout.
@@ -199,11 +201,21 @@ impl Node {
             is_in_replacement: false,
             backup: None,
             force: None,
+            listed: Vec::new(),
             takes_over: false,
             has_any_timeout: false,
             has_later_release: false,
             leaders: leaders.clone(),
             random: Random::new(random.number()),
+        }
+    }
+
+    /// Returns a snapshot of this machine, which must have no power.
+    pub(super) fn copy(&self) -> Self {
+        Self {
+            disk: self.disk.copy(),
+            states: self.durable_states(),
+            ..Self::new(self.id.get(), &self.leaders, &mut self.random.clone())
         }
     }
 
@@ -250,7 +262,10 @@ impl Node {
         if self.takes_over {
             member = member.take_over_from(MemberId::new(1));
         }
+        let listed = self.listed.iter().map(|id| (*id, format!("node-{id}")));
+        let listed: Vec<_> = listed.collect();
         match &self.backup {
+            None if !listed.is_empty() => member.members(&listed).join(),
             Some(backup) => member.members(&first).backup(backup).open(),
             None if self.id.get() == 1 => member.bootstrap(),
             None => member.join(),
@@ -258,8 +273,17 @@ impl Node {
     }
 
     pub(super) async fn start(&mut self, network: &InProcess, links: &Links, options: RaftOptions) {
+        self.try_start(network, links, options).await.unwrap();
+    }
+
+    pub(super) async fn try_start(
+        &mut self,
+        network: &InProcess,
+        links: &Links,
+        options: RaftOptions,
+    ) -> Result<(), StartError> {
         let power = Power::on();
-        let mut raft = self.open(network, links, options, &power).unwrap();
+        let mut raft = self.open(network, links, options, &power)?;
         if self.has_later_release {
             let shared = Arc::get_mut(&mut raft.shared).unwrap();
             // The format of the table, the length of its name, and its name.
@@ -280,7 +304,7 @@ impl Node {
                 self.disk.resume();
             }
             match member.try_recv() {
-                Ok(started) => break Arc::clone(started.unwrap().0.get().unwrap()),
+                Ok(started) => break Arc::clone(started?.0.get().unwrap()),
                 Err(TryRecvError::Empty) => sleep(Duration::from_millis(1)).await,
                 Err(TryRecvError::Disconnected) => panic!("the member ends while it starts"),
             }
@@ -295,6 +319,7 @@ impl Node {
             store,
             power,
         });
+        Ok(())
     }
 
     pub(super) fn check_end(&self) {
@@ -330,11 +355,15 @@ impl Node {
         if self.random.one_in(4) {
             self.stored = Arc::default();
         }
-        let saved = self.states.newest();
-        self.states = Arc::new(SavedStates::open(None, None).unwrap());
-        if let Some(saved) = saved {
-            self.states.keep(saved).unwrap();
+        self.states = self.durable_states();
+    }
+
+    fn durable_states(&self) -> Arc<SavedStates> {
+        let states = SavedStates::open(None, None).unwrap();
+        if let Some(saved) = self.states.newest() {
+            states.keep(saved).unwrap();
         }
+        Arc::new(states)
     }
 }
 

@@ -5,6 +5,7 @@ mod founding;
 mod late_answers;
 mod late_commands;
 mod leadership;
+mod mistaken_forces;
 mod replacement;
 mod trials;
 

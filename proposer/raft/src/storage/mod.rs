@@ -7,6 +7,7 @@ pub(crate) mod first_state;
 pub(crate) mod growth;
 pub(crate) mod log;
 pub(crate) mod log_store;
+mod members;
 pub(crate) mod owner;
 pub(crate) mod replay;
 pub(crate) mod saved_states;
@@ -22,7 +23,7 @@ use std::sync::Arc;
 use proposer::log::{
     ADVICE, EntryKind, RaftLog, Vault, advise, create_dir, damaged, failed, io_failed, system_error,
 };
-use proposer::{JournalOptions, Key, StartError};
+use proposer::{JournalOptions, Key, MemberId, StartError};
 
 use crate::base::cluster_id::ClusterId;
 use crate::shared::intake::DiskState;
@@ -144,6 +145,13 @@ impl Storage {
     #[must_use]
     pub fn cluster_id(&self) -> Option<ClusterId> {
         self.log.cluster().map(ClusterId)
+    }
+
+    /// For `stated`: returns the address that the log has for a member. Reads the whole log.
+    #[doc(hidden)]
+    pub fn address_of(&self, member: MemberId) -> io::Result<Option<String>> {
+        let members = self.read_members(&mut |_| {})?;
+        Ok(members.and_then(|members| members.get_node(&member.get()).cloned()))
     }
 
     /// Like [`Raft::set_key`](crate::Raft::set_key), but needs no running member.

@@ -1,6 +1,7 @@
 //! How members reach each other. The protocol above needs only ordered streams of bytes.
 
 pub(crate) mod certificates;
+pub(crate) mod failure;
 pub(crate) mod identity;
 pub(crate) mod in_process;
 pub(crate) mod renewal;
@@ -13,7 +14,10 @@ use std::io;
 use std::pin::Pin;
 use std::time::SystemTime;
 
-use tokio::io::{AsyncRead, AsyncWrite, empty, join, sink, split};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, empty, join, sink, split};
+
+/// The size of a roll call: a length and a kind. Every greeting is longer.
+const ROLL_CALL_BYTES: u64 = 5;
 
 /// A future that a [`Transport`] returns.
 pub type TransportFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
@@ -33,8 +37,9 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Connects to the member at an address.
     ///
-    /// If the other end answers, but one of them refuses the handshake, fail with `InvalidData` or `PermissionDenied`. Such a member may
-    /// still work, so it counts for the quorum before a [force](crate::RaftBuilder::force_new_cluster_from).
+    /// If the other end answers, but one of them refuses the handshake, fail with an `InvalidData` or a `PermissionDenied` that is no
+    /// error of the operating system. Such a member may still work, so it counts for the quorum before a
+    /// [force](crate::RaftBuilder::force_new_cluster_from).
     fn connect<'a>(&'a self, address: &'a str) -> TransportFuture<'a, Connection>;
 
     /// Waits for a connection from another member. Returns a future that completes its handshake, so that a slow one delays no
@@ -58,6 +63,15 @@ impl Connection {
     /// Wraps a stream.
     pub fn new(stream: impl AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static) -> Self {
         Self(Box::new(stream))
+    }
+
+    /// For `stated`: limits an accepted connection to the roll call of a force, which changes nothing. Even a member that is no longer
+    /// trusted must learn that its cluster has a successor.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn only_for_roll_call(self) -> Self {
+        let (reads, writes) = split(self.0);
+        Self::new(join(reads.take(ROLL_CALL_BYTES), writes))
     }
 
     /// Returns a half that only reads, and one that only writes.

@@ -31,6 +31,11 @@ pub struct IdentityFiles {
     pub name: String,
 }
 
+/// One of the files cannot be read. As a type of its own, the error does not get the advice for the files of a log.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Unreadable(io::Error);
+
 /// The files, and the content that is in use.
 pub(crate) struct Renewal {
     files: IdentityFiles,
@@ -111,8 +116,7 @@ impl IdentityFiles {
     }
 
     fn read(&self) -> Result<[Vec<u8>; 3], Flaw> {
-        // Without its number, the error does not get the advice for a damaged log.
-        let unreadable = |error: io::Error| io::Error::new(error.kind(), error.to_string());
+        let unreadable = |error: io::Error| io::Error::new(error.kind(), Unreadable(error));
         let read = |part| fs::read(self.path(part)).map_err(|error| Flaw(part, unreadable(error)));
         Ok([
             read(Part::Certificate)?,

@@ -23,6 +23,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::base::sync::lock;
+use crate::transport::failure::ConnectFailure;
 
 /// Minimum time between the end of a lookup and the next one. With Kubernetes' search domains, a lookup is eight queries.
 const LOOKUP_EVERY: Duration = Duration::from_secs(1);
@@ -75,10 +76,10 @@ impl Connector {
     /// If the name has no address, or none accepts the connection. The error names each address.
     pub async fn connect(&self, address: &str) -> io::Result<TcpStream> {
         let stream = match address.parse::<SocketAddr>() {
-            Ok(numeric) => TcpStream::connect(numeric).await?,
+            Ok(numeric) => TcpStream::connect(numeric).await.map_err(not_connected)?,
             Err(_) => self.connect_by_name(address).await?,
         };
-        Self::set_options(&stream)?;
+        Self::set_options(&stream).map_err(not_connected)?;
         Ok(stream)
     }
 
@@ -123,7 +124,9 @@ impl Connector {
                     name.send_modify(|name| name.worked = Some(at));
                     return Ok(stream);
                 }
-                Ok(Some((_, Err(error)))) if is_out_of_descriptors(&error) => return Err(error),
+                Ok(Some((_, Err(error)))) if is_out_of_descriptors(&error) => {
+                    return Err(not_connected(error));
+                }
                 Ok(Some((at, Err(error)))) => failed.push(format!("{at}: {error}")),
                 Ok(None) => return Err(name.borrow().failure(failed)),
                 Err(_) => self.look_up(address, &name),
@@ -139,11 +142,12 @@ impl Connector {
         let (resolve, address, looked_up) =
             (Arc::clone(&self.resolve), address.to_owned(), name.clone());
         let thread = threads::builder("lookup").spawn(move || {
-            let result = resolve(&address);
+            let result = resolve(&address).map_err(not_connected);
             looked_up.send_modify(|name| name.end_lookup(result));
         });
         if let Err(error) = thread {
-            name.send_modify(|name| name.end_lookup(Err(threads::not_started(error))));
+            let error = ConnectFailure::NotTried.error(threads::not_started(error));
+            name.send_modify(|name| name.end_lookup(Err(error)));
         }
     }
 }
@@ -181,15 +185,22 @@ impl Name {
     /// Returns the error of a connection whose attempts have all failed for these reasons.
     fn failure(&self, mut reasons: Vec<String>) -> io::Error {
         match &self.error {
-            // This process could not even ask. A roll call must be able to tell.
-            Some(error) if let Some(code) = error.raw_os_error() => {
-                return io::Error::from_raw_os_error(code);
-            }
             Some(error) => reasons.insert(0, error.to_string()),
             None if reasons.is_empty() => reasons.push("the name has no address".to_owned()),
             None => {}
         }
-        io::Error::new(io::ErrorKind::HostUnreachable, reasons.join("; "))
+        let failure = self.error.as_ref().map(ConnectFailure::of);
+        let cause = io::Error::new(io::ErrorKind::HostUnreachable, reasons.join("; "));
+        failure.unwrap_or(ConnectFailure::Unreachable).error(cause)
+    }
+}
+
+/// Classifies the error of a lookup or of a TCP connection.
+fn not_connected(cause: io::Error) -> io::Error {
+    if is_out_of_descriptors(&cause) {
+        ConnectFailure::NotTried.error(cause)
+    } else {
+        ConnectFailure::Unreachable.error(cause)
     }
 }
 
@@ -311,6 +322,21 @@ mod tests {
         assert!(!name.begin_lookup());
         name.since = Instant::now().checked_sub(LOOKUP_EVERY);
         assert!(name.begin_lookup());
+    }
+
+    /// A force must not take a member for lost if it could not look up its name.
+    #[tokio::test]
+    async fn the_error_says_whether_the_connection_was_tried() {
+        use rustix::io::Errno;
+        for (cause, failure) in [
+            (Errno::MFILE, ConnectFailure::NotTried),
+            (Errno::ACCESS, ConnectFailure::Unreachable),
+        ] {
+            let (connector, answers) = connector();
+            answers.send(Err(cause.into())).unwrap();
+            let error = connector.connect(NAME).await.unwrap_err();
+            assert_eq!(ConnectFailure::of(&error), failure, "{error}");
+        }
     }
 
     #[tokio::test]

@@ -8,6 +8,7 @@ use axum::body::{Body, to_bytes};
 use axum::http::Request;
 use proposer::{Journal, JournalOptions};
 use proposer_raft::{RaftBuilder, RaftOptions, Storage};
+use proposer_testing::in_own_process;
 use serde::ser::Error as _;
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::{Meta, Object, Schema, Store, schema};
@@ -89,6 +90,48 @@ fn a_new_member_is_live_before_it_is_ready_and_its_missing_vote_shows() {
     leader.raft.add_member(TWO, &*new.address).wait().unwrap();
     until("its vote", || votes().filter(|votes| *votes == 1));
     await_ready(&new.store);
+}
+
+#[test]
+fn a_metric_names_the_cluster_and_the_epoch() {
+    let cluster = in_memory(1, RaftOptions::default());
+    cluster.create("first");
+    let of = |member: Node| {
+        let (id, epoch) = (
+            member.raft.cluster_id().unwrap(),
+            member.store.view().epoch(),
+        );
+        let name = format!("store_epoch_info{{cluster_id=\"{id}\",epoch=\"{epoch}\"}}");
+        assert_eq!(metric(&member.store, &name), Some(1));
+        name
+    };
+    assert_ne!(of(cluster.leader()), of(cluster.force(ONE).unwrap()));
+}
+
+/// Only a metric showed it.
+#[test]
+fn a_journal_logs_a_failing_checkpoint_once() {
+    if !in_own_process("health::a_journal_logs_a_failing_checkpoint_once", &[]) {
+        return;
+    }
+    let (dir, log) = (
+        tempfile::tempdir().unwrap(),
+        tempfile::NamedTempFile::new().unwrap(),
+    );
+    tracing_subscriber::fmt()
+        .with_writer(Arc::new(log.reopen().unwrap()))
+        .init();
+    let journal = Arc::new(Journal::open(&dir, JournalOptions::default()).unwrap());
+    let store = Store::<Jobs>::new(Arc::clone(&journal)).unwrap();
+    store.update(|tx| tx.create(Job::new("first"))).unwrap();
+    std::fs::create_dir(dir.path().join("state.part")).unwrap();
+    let errors = [(); 2].map(|()| journal.compact_now().unwrap_err());
+    let log = std::fs::read_to_string(log).unwrap();
+    let line = format!(
+        "cannot save the state, so the log keeps growing; retrying: {}",
+        errors[0]
+    );
+    assert_eq!(log.matches(&line).count(), 1, "{log}");
 }
 
 static IS_BROKEN: AtomicBool = AtomicBool::new(false);

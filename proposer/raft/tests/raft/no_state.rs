@@ -80,6 +80,7 @@ fn nothing_is_served_until_the_member_has_a_state() {
     assert!(get(&router, "/api/overview").1.contains(r#""tables":[]"#));
     let metrics = get(&router, "/metrics").1;
     assert!(metrics.contains("store_has_state 0") && !metrics.contains("store_objects{"));
+    assert!(!metrics.contains("store_epoch_info{"));
     let mut follows =
         [None, Some(first)].map(|after| store.follow(Watch::everything()).after(after));
     for follow in &mut follows {

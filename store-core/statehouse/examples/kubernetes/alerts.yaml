@@ -44,3 +44,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The state has reached 90 % of its quota. Beyond the quota, writes that grow the state are refused.
+      - alert: JobsNewHistory
+        # A state has the epoch 0 until its first write.
+        expr: |
+          count(count by (cluster_id) (last_over_time(store_epoch_info{job="jobs"}[1d]))) > 1
+          or count(count by (epoch) (last_over_time(store_epoch_info{job="jobs", epoch!="0"}[1d]))) > 1
+        labels: { severity: critical }
+        annotations:
+          summary: The service has had more than one cluster or epoch within a day. Unless you have restored or forced it, it may have lost data.

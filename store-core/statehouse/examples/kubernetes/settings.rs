@@ -38,6 +38,9 @@ pub(crate) struct Settings {
     /// The quota for the encoded state
     #[arg(long, env = "QUOTA_MIB", default_value_t = 48)]
     pub(crate) quota_mib: u32,
+    /// Allow an empty cluster to be bootstrapped. Set this only for the first start
+    #[arg(long, env = "CREATE")]
+    create: bool,
     /// After a majority is lost for good, end the cluster CLUSTER, and continue with the member ID alone
     #[arg(long, env = "FORCE", value_name = "ID@CLUSTER")]
     force: Option<String>,
@@ -77,6 +80,9 @@ impl Settings {
                 authority: self.tls_dir.join("ca.crt"),
                 name: self.tls_name.clone(),
             });
+        if !self.create {
+            member = member.forbid_empty_bootstrap();
+        }
         // A variable that is empty counts as not set.
         let given = |text: &&String| !text.is_empty();
         if let Some(text) = self.force.as_ref().filter(given) {

@@ -46,7 +46,7 @@ async fn a_member_answers_its_subcommands_until_it_is_stopped() -> Result<(), Fa
     let (socket, service) = loop {
         let free = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
         let flags = format!(
-            "--members 7=pod:7100 --address pod:7100 --listen-members {free} --listen-http 127.0.0.1:0"
+            "--create --members 7=pod:7100 --address pod:7100 --listen-members {free} --listen-http 127.0.0.1:0"
         );
         let dirs = [format!("--data-dir={path}"), format!("--tls-dir={path}")];
         let words = ["jobs"]

@@ -1,99 +1,200 @@
-//! Asks whether another member still runs, before a new cluster is forced.
+//! The roll call before a force: asks what is at the address of a member. `recovery.rs` decides from the answers.
 //!
-//! The greeting names no cluster and reports no positions. Otherwise an empty member would adopt the cluster that is about to end, and
-//! stop because it has forgotten its log.
+//! The question takes the place of the greeting. So any member answers it, whatever its ID and its cluster, and it changes nothing there.
+//! In particular, an empty member does not adopt the cluster that is about to end.
 
+use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use proposer::log::is_out_of_descriptors;
 use tokio::time::timeout;
 
+use crate::base::cluster_id::ClusterId;
+use crate::base::codec::{Decoder, Encode as _, malformed};
+use crate::base::types::LogId;
 use crate::member::protocol::dialer::Dialer;
+use crate::member::protocol::first_frame::answer_once;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::greeting::greeting;
-use crate::member::protocol::probe::Answer;
-use crate::member::protocol::{is_unknown_kind, kind};
+use crate::member::protocol::{is_unknown_kind, kind, probe};
 use crate::shared::peers::write_blank_report;
+use crate::storage::log_store::log_id;
+use crate::transport::failure::ConnectFailure;
 
 /// An operator waits for the result.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// What a member says about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Answer {
+    pub(crate) cluster: Option<ClusterId>,
+    pub(crate) id: u64,
+    pub(crate) is_forcing: bool,
+    /// The last entry of its log.
+    pub(crate) last: Option<LogId>,
+    /// The last entry that it knows to be committed.
+    pub(crate) committed: Option<LogId>,
+}
+
+impl Answer {
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.extend(self.cluster.map_or(0, |id| id.0).to_le_bytes());
+        out.number(self.id);
+        out.push(self.is_forcing.into());
+        out.log_id(self.last.as_ref());
+        out.log_id(self.committed.as_ref());
+    }
+
+    /// Ignores what later releases append.
+    fn decode(content: &[u8]) -> io::Result<Self> {
+        let cut = || malformed("the answer to a roll call is cut off");
+        let (cluster, rest) = content.split_first_chunk().ok_or_else(cut)?;
+        let (cluster, mut from) = (u64::from_le_bytes(*cluster), Decoder(rest));
+        Ok(Self {
+            cluster: (cluster != 0).then_some(ClusterId(cluster)),
+            id: from.number()?,
+            is_forcing: from.flag()?,
+            last: from.log_id()?,
+            committed: from.log_id()?,
+        })
+    }
+}
+
 /// What is at the address of a member.
 pub(crate) enum Presence {
+    /// A member that has a log.
+    Answers(Answer),
+    /// A member of release 0.2.11 or earlier, which says only that it has a log.
     Runs,
-    /// The member runs, but has lost its log.
+    /// A member without a log.
     Empty,
     /// Something refuses this member. It may still work with the others, for example if this member's certificate has expired.
     Refuses(io::Error),
     Unreachable(io::Error),
-}
-
-impl Presence {
-    /// Whether the member counts for the quorum.
-    pub(crate) const fn may_run(&self) -> bool {
-        matches!(self, Self::Runs | Self::Refuses(_))
-    }
+    /// This process could not even try to connect.
+    NotAsked(io::Error),
 }
 
 impl fmt::Display for Presence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Runs => f.write_str("runs"),
+            Self::Answers(_) | Self::Runs => f.write_str("runs"),
             Self::Empty => f.write_str("is empty, and does not count"),
             Self::Refuses(error) => write!(f, "may run ({error})"),
             Self::Unreachable(error) => write!(f, "is not reached, and does not count ({error})"),
+            Self::NotAsked(error) => write!(f, "could not be asked ({error})"),
         }
     }
 }
 
-pub(crate) async fn roll_call(dialer: &Dialer, peer: u64, address: &str) -> Presence {
-    let mut has_greeted = false;
-    let asked = async {
-        let mut channel = match dialer.transport.connect(address).await {
-            Ok(connection) => Channel::new(connection),
-            Err(error) if leaves_doubt(&error) => return Presence::Refuses(error),
-            Err(error) => return Presence::Unreachable(error),
-        };
-        match probe(&mut channel, dialer, peer, &mut has_greeted).await {
-            Ok(answer) if answer.membership.is_none() => Presence::Empty,
-            Err(error) if !is_unknown_kind(&error) => Presence::Refuses(error),
-            // Release 0.2.9 refuses probes.
-            _ => Presence::Runs,
+/// Returns this member's answer. It comes from memory, so a disk that hangs does not delay it.
+pub(super) fn answer(dialer: &Dialer, is_forcing: bool) -> Frame {
+    let log = &dialer.log;
+    let committed = log.committed().map(|noted| Decoder(&noted).log_id());
+    match committed.transpose() {
+        Err(error) => Frame::failed(&error),
+        Ok(committed) => {
+            let answer = Answer {
+                cluster: log.cluster().map(ClusterId),
+                id: dialer.id,
+                is_forcing,
+                last: log.last().map(log_id),
+                committed: committed.flatten(),
+            };
+            Frame::new(kind::ANSWER, |out| answer.encode(out))
         }
+    }
+}
+
+/// Answers the roll calls of other forces, and refuses all other connections.
+pub(crate) async fn answer_while_forcing(dialer: &Dialer) -> Infallible {
+    let own = dialer.clone();
+    let answer = move |kind| match kind {
+        kind::ROLL_CALL => answer(&own, true),
+        _ => Frame::failed(&io::Error::other("it is forcing a new cluster")),
+    };
+    answer_once(&*dialer.transport, Arc::new(answer)).await
+}
+
+/// Asks what is at the address of the member `peer`.
+pub(crate) async fn roll_call(dialer: &Dialer, peer: u64, address: &str) -> Presence {
+    let asked = async {
+        let mut channel = connect(dialer, address).await?;
+        let answer = call(&mut channel, Frame::new(kind::ROLL_CALL, |_| {})).await;
+        Ok(answer.and_then(|content| Answer::decode(&content)))
     };
     match timeout(TIMEOUT, asked).await {
-        Ok(presence) => presence,
+        Ok(Ok(Ok(Answer { last: None, .. }))) => Presence::Empty,
+        Ok(Ok(Ok(answer))) => Presence::Answers(answer),
+        // Release 0.2.11 refuses a connection that does not begin with a greeting.
+        Ok(Ok(Err(_))) => greet_and_probe(dialer, peer, address).await,
+        Ok(Err(not_connected)) => not_connected,
+        Err(late) => Presence::Unreachable(late.into()),
+    }
+}
+
+/// Asks a member that does not know the roll call. The greeting names no cluster and reports no positions, so it changes nothing either.
+async fn greet_and_probe(dialer: &Dialer, peer: u64, address: &str) -> Presence {
+    let mut has_greeted = false;
+    let asked = async {
+        let mut channel = connect(dialer, address).await?;
+        let mut report = Vec::new();
+        write_blank_report(&dialer.transport.address(), &mut report);
+        let greeting = greeting(dialer.id, peer, None, &dialer.formats, &report);
+        let greeted = call(&mut channel, greeting).await;
+        greeted.map_err(Presence::Refuses)?;
+        has_greeted = true;
+        let answer = call(&mut channel, Frame::new(kind::PROBE, |_| {})).await;
+        Ok(answer.and_then(|content| probe::Answer::decode(&content)))
+    };
+    match timeout(TIMEOUT, asked).await {
+        Ok(Ok(Ok(answer))) if answer.membership.is_none() => Presence::Empty,
+        // Release 0.2.9 refuses probes.
+        Ok(Ok(Err(error))) if !is_unknown_kind(&error) => Presence::Refuses(error),
+        Ok(Ok(_)) => Presence::Runs,
+        Ok(Err(not_greeted)) => not_greeted,
         // A member answers a probe only once its disk has stored its vote.
         Err(_) if has_greeted => Presence::Runs,
         Err(late) => Presence::Unreachable(late.into()),
     }
 }
 
-/// Whether a connection has failed [in its handshake](crate::Transport::connect), or this process could not even try.
-fn leaves_doubt(error: &io::Error) -> bool {
-    let is_refusal = matches!(
-        error.kind(),
-        io::ErrorKind::InvalidData | io::ErrorKind::PermissionDenied
-    );
-    // A firewall, too, denies permission.
-    is_refusal && error.raw_os_error().is_none() || is_out_of_descriptors(error)
+async fn connect(dialer: &Dialer, address: &str) -> Result<Channel, Presence> {
+    let connected = dialer.transport.connect(address).await;
+    connected
+        .map(Channel::new)
+        .map_err(|error| match ConnectFailure::of(&error) {
+            ConnectFailure::NotTried => Presence::NotAsked(error),
+            ConnectFailure::Unreachable => Presence::Unreachable(error),
+            ConnectFailure::Refused => Presence::Refuses(error),
+        })
 }
 
-async fn probe(
-    channel: &mut Channel,
-    dialer: &Dialer,
-    peer: u64,
-    has_greeted: &mut bool,
-) -> io::Result<Answer> {
-    let mut call = async |request| {
-        channel.send(request).await?;
-        let (kind, content) = channel.receive().await?;
-        Frame::answer(kind, content)
-    };
-    let mut report = Vec::new();
-    write_blank_report(&dialer.transport.address(), &mut report);
-    call(greeting(dialer.id, peer, None, &dialer.formats, &report)).await?;
-    *has_greeted = true;
-    Answer::decode(&call(Frame::new(kind::PROBE, |_| {})).await?)
+async fn call(channel: &mut Channel, request: Frame) -> io::Result<Vec<u8>> {
+    channel.send(request).await?;
+    let (kind, content) = channel.receive().await?;
+    Frame::answer(kind, content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_keeps_its_format() {
+        let recorded = include_bytes!("../../../tests/fixtures/roll-call-1");
+        let answer = Answer {
+            cluster: Some(ClusterId(0x03f9_c2d8_7be1_a465)),
+            id: 2,
+            is_forcing: true,
+            last: Some(LogId::new_term_index(7, 300)),
+            committed: Some(LogId::new_term_index(6, 5)),
+        };
+        let mut out = Vec::new();
+        answer.encode(&mut out);
+        assert_eq!((kind::ROLL_CALL, &out[..]), (17, &recorded[..]));
+        out.extend(b"a later field");
+        assert_eq!(Answer::decode(&out).unwrap(), answer);
+    }
 }

@@ -20,7 +20,7 @@ pub fn full_address(node: &str, address: &str) -> String {
 }
 
 /// Returns the node and the `HOST:PORT` of a full address. Also reads `NODE@HOST:PORT`, which older clusters have stored.
-pub(crate) fn parts(full: &str) -> (&str, &str) {
+pub fn parts(full: &str) -> (&str, &str) {
     let parts = full
         .strip_suffix(')')
         .and_then(|full| full.split_once(" (node "));

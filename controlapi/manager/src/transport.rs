@@ -27,6 +27,8 @@ pub struct MemberTransport {
     tls: Tls,
     tcp: Connector,
     accepted: Mutex<mpsc::Receiver<Handover>>,
+    /// Whether it connects to whichever manager is at an address.
+    reaches_any: bool,
 }
 
 impl MemberTransport {
@@ -38,6 +40,16 @@ impl MemberTransport {
             tls,
             tcp: Connector::default(),
             accepted: Mutex::new(accepted),
+            reaches_any: false,
+        }
+    }
+
+    /// Returns the transport for a force. It also reaches a manager that has replaced the expected one, because that manager may belong to
+    /// a cluster that has succeeded this one.
+    pub fn for_force(tls: Tls, accepted: mpsc::Receiver<Handover>) -> Self {
+        Self {
+            reaches_any: true,
+            ..Self::new("", tls, accepted)
         }
     }
 }
@@ -47,7 +59,17 @@ pub fn identity(stream: &TlsStream<TcpStream>) -> Option<Identity> {
     Identity::of(stream.get_ref().1.peer_certificates()?.first()?)
 }
 
-/// Gives a connection of the remote port to the log, once `admit` has counted it.
+/// Whether a client is a manager that this cluster has removed.
+pub fn is_removed(tls: &Tls, stream: &TlsStream<TcpStream>) -> bool {
+    let refusal = identity(stream).and_then(|peer| tls.current().check_manager(&peer).err());
+    matches!(
+        refusal,
+        Some(NodeRefusal::Role(RoleProblem::Removed { .. }))
+    )
+}
+
+/// Gives a connection of the remote port to the log, once `admit` has counted it. A manager that was removed can only make the roll call of
+/// a force.
 ///
 /// # Errors
 /// If the other end is not a manager of this cluster, or this server is not a member.
@@ -59,7 +81,10 @@ pub fn accepted<S>(
 where
     S: AsMut<TlsStream<TcpStream>> + AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static,
 {
-    check(&tls.current(), identity(&stream).as_ref())?;
+    let is_removed = is_removed(tls, &stream);
+    if !is_removed {
+        check(&tls.current(), identity(&stream).as_ref())?;
+    }
     Connector::set_options(stream.get_ref().0)?;
     let members = tls.members().ok_or(io::ErrorKind::Unsupported)?;
     let mut stream = admit(stream);
@@ -67,7 +92,12 @@ where
         // A socket belongs to the runtime that has opened it. Without a new one, each message would wake a thread of the server first.
         let (socket, _) = stream.as_mut().get_mut();
         *socket = TcpStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
-        Ok(Connection::new(stream))
+        let connection = Connection::new(stream);
+        Ok(if is_removed {
+            connection.only_for_roll_call()
+        } else {
+            connection
+        })
     }));
     sent.map_err(|error| io::Error::other(error.to_string()))
 }
@@ -82,6 +112,16 @@ pub(crate) async fn connect(
     full_address: &str,
 ) -> io::Result<Connection> {
     let (node, address) = parts(full_address);
+    connect_to(tcp, settings, Some(node), address).await
+}
+
+/// Without a `node`, connects to any manager of this cluster.
+async fn connect_to(
+    tcp: &Connector,
+    settings: &Settings,
+    node: Option<&str>,
+    address: &str,
+) -> io::Result<Connection> {
     let stream = tcp.connect(address).await?;
     let name = ServerName::try_from(MANAGER).map_err(io::Error::other)?;
     let connector = TlsConnector::from(Arc::clone(&settings.client));
@@ -89,7 +129,9 @@ pub(crate) async fn connect(
     let certificates = stream.get_ref().1.peer_certificates();
     let peer = certificates.and_then(|all| Identity::of(all.first()?));
     check(settings, peer.as_ref())?;
-    if peer.is_some_and(|peer| peer.node != node) {
+    if let Some(node) = node
+        && peer.is_some_and(|peer| peer.node != node)
+    {
         return Err(io::Error::other(format!(
             "the manager at {address} is not {node}"
         )));
@@ -110,14 +152,16 @@ impl Transport for MemberTransport {
 
     fn connect<'a>(&'a self, address: &'a str) -> TransportFuture<'a, Connection> {
         Box::pin(async move {
-            let settings = self.tls.current();
+            let (settings, (node, address)) = (self.tls.current(), parts(address));
+            let node = (!self.reaches_any).then_some(node);
             match (
-                connect(&self.tcp, &settings, address).await,
+                connect_to(&self.tcp, &settings, node, address).await,
                 &settings.former,
             ) {
                 // The handshake has failed. The log brings such a member up to date, and with it its certificate.
                 (Err(error), Some(former)) if error.kind() == io::ErrorKind::InvalidData => {
-                    connect(&self.tcp, former, address).await.map_err(|_| error)
+                    let connected = connect_to(&self.tcp, former, node, address).await;
+                    connected.map_err(|_| error)
                 }
                 (connected, _) => connected,
             }

@@ -222,8 +222,11 @@ async fn start(
         return Some((stream, permit));
     }
     let _ = transport::accepted(&tls, stream, |stream| {
-        permit.busy = Some(client.begin());
-        permit.clients.admit(&client, Class::Member);
+        // Otherwise a removed manager could take the connections that are reserved for members.
+        if !transport::is_removed(&tls, &stream) {
+            permit.busy = Some(client.begin());
+            permit.clients.admit(&client, Class::Member);
+        }
         Connection::unfiltered(stream, permit)
     });
     None

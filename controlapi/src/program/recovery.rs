@@ -4,26 +4,30 @@
 //! the running server would be left in its command line, and throw out new managers at each restart.
 
 use std::io::{self, Write as _};
+use std::net::TcpListener;
 use std::sync::Arc;
 
 use control_core::Refusal;
 use control_core::plumbing::{is_to_be_worker, remove_node};
 use controlapi_manager::demotion;
-use controlapi_manager::member_name::member_id;
+use controlapi_manager::member_name::{member_id, parts};
 use controlapi_manager::tls::Tls;
-use controlapi_manager::transport::MemberTransport;
+use controlapi_manager::transport::{MemberTransport, WAITING_MAX};
+use controlapi_server::remote::accept_members;
 use controlapi_services::dispatcher::let_engines_search;
 use proposer::log::Vault;
-use proposer_raft::{Raft, Storage};
+use proposer_raft::{MemberId, Raft, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::{Node, NodeRole};
 use store_objects::{Id, Orchestration};
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
 
 use super::error::RunError;
 use super::options::Options;
-use super::settings::Settings;
+use super::process::runtime;
+use super::settings::{LISTEN_REMOTE, Settings};
 use super::{identity, unlock};
 
 /// Like [`force_new_cluster_with`], with only the basic options.
@@ -37,13 +41,13 @@ pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
 /// Makes the manager with this state directory the only one of its cluster, and prints what it has done.
 ///
 /// # Errors
-/// If the directory is in use or does not belong to a manager, or the cluster still has a quorum.
+/// If the directory is in use or does not belong to a manager, or an answer of another manager refuses the force.
 ///
 /// # Blocking
 /// Until the state is read, and the change is on disk.
 pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
     let vault = unlock::unattended(settings)?;
-    let Alone { store, own, others } = continue_alone(&vault)?;
+    let Alone { store, own, others } = continue_alone(settings, &vault)?;
     let version = store.view().version();
     store.close();
 
@@ -86,7 +90,7 @@ pub(super) struct Alone {
 }
 
 /// Makes the manager with this directory the only one of its cluster. The caller closes the store.
-pub(super) fn continue_alone(vault: &Arc<Vault>) -> Result<Alone, RunError> {
+pub(super) fn continue_alone(settings: &Settings, vault: &Arc<Vault>) -> Result<Alone, RunError> {
     let path = vault.dir().to_owned();
     let Some(credentials) = identity::read(vault)? else {
         return Err(RunError::NoManager { path });
@@ -99,11 +103,12 @@ pub(super) fn continue_alone(vault: &Arc<Vault>) -> Result<Alone, RunError> {
     if storage.is_empty() {
         return Err(RunError::NotJoined { path });
     }
-    // It reaches the others, but nobody can connect to it.
-    let (_, accepted) = mpsc::channel(1);
-    let tls = Tls::new(credentials, None, None).map_err(|error| identity::damage(vault, error))?;
-    let transport = MemberTransport::new("", tls, accepted);
     let (id, ended) = (member_id(&own), storage.cluster_id());
+    let (sender, accepted) = mpsc::channel(WAITING_MAX);
+    let tls = Tls::new(credentials, Some(sender), None);
+    let tls = tls.map_err(|error| identity::damage(vault, error))?;
+    let _port = listen(settings, &storage, id, &tls)?;
+    let transport = MemberTransport::for_force(tls, accepted);
     let raft = Raft::builder(id).transport(transport).storage(storage);
     // Without an ID, the directory is still a journal, which becomes a cluster of one.
     let raft = match ended {
@@ -116,6 +121,52 @@ pub(super) fn continue_alone(vault: &Arc<Vault>) -> Result<Alone, RunError> {
     let others = remove_other_managers(&store, &own)?;
     demotion::forget(vault).map_err(RunError::Serve)?;
     Ok(Alone { store, own, others })
+}
+
+/// Opens the remote port for the roll calls of other forces, until the returned runtime is dropped.
+///
+/// A force must also work on a machine that lacks the manager's address. So an unusable address is only a warning.
+fn listen(
+    settings: &Settings,
+    storage: &Storage,
+    id: MemberId,
+    tls: &Tls,
+) -> Result<Option<Runtime>, RunError> {
+    let logged = || {
+        // The force reports a log that cannot be read.
+        let full = storage.address_of(id).ok()??;
+        Some(parts(&full).1.to_owned())
+    };
+    // A server with an engine has the default, although it may have been enrolled with another port.
+    let given = settings.options.listen_remote.as_deref();
+    let Some(address) = given
+        .filter(|it| *it != LISTEN_REMOTE)
+        .map(str::to_owned)
+        .or_else(logged)
+    else {
+        return Ok(None);
+    };
+    // Behind NAT, the logged address is not one of this machine.
+    let bound =
+        TcpListener::bind(&address).or_else(|error| given.map_or(Err(error), TcpListener::bind));
+    match bound.and_then(|listener| listener.set_nonblocking(true).map(|()| listener)) {
+        Ok(listener) => {
+            let mut builder = Builder::new_multi_thread();
+            builder.worker_threads(1);
+            let port = runtime(builder)?;
+            port.spawn(accept_members(listener, tls.clone()));
+            Ok(Some(port))
+        }
+        Err(error) => {
+            // The force works without stderr.
+            let _ = writeln!(
+                io::stderr(),
+                "warning: cannot listen on {address}: {error}; a force on another manager cannot notice this one, so run no other. \
+                 --listen-remote chooses the address"
+            );
+            Ok(None)
+        }
+    }
 }
 
 /// Removes the nodes of all other managers, so that this one rejects them if they come back. Returns them. Promotes this manager

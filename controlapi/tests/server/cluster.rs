@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::path::Path;
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use control_rpc::statehouse::StatusRequest;
@@ -11,7 +12,8 @@ use control_testing::loopback::unread_bytes;
 use control_testing::managers::{Host, Manager, are_complete, start_steady, start_three, tokens};
 use control_testing::worker::start_all;
 use control_testing::{
-    PATIENCE, assert_within, command, create, create_config, is_linux_or_skip, socket_in, until,
+    Need, PATIENCE, assert_within, command, create, create_config, is_linux_or_skip, skip,
+    socket_in, until,
 };
 use futures_util::future::join_all;
 use store_objects::wire::node_spec::Availability;
@@ -214,6 +216,13 @@ async fn after_the_loss_of_most_managers_one_continues_alone() {
     let mut control = third.server.control().await;
     control.create_service(create("alone")).await.unwrap();
 
+    // The survivor has revoked this manager's certificate, but still tells it of the new cluster.
+    let (code, text) = refused(first.directory.path(), &["--force-new-cluster"]);
+    assert!(
+        code != Some(0) && text.contains("which may have succeeded this one"),
+        "{text}"
+    );
+
     // The others were not lost after all. Together they have a quorum of the old cluster.
     first.start_again();
     second.start_again();
@@ -225,6 +234,35 @@ async fn after_the_loss_of_most_managers_one_continues_alone() {
     })
     .await;
     assert!(fourth.has_service("alone").await);
+}
+
+/// A manager did not listen during its force, so two forces took each other for lost.
+#[tokio::test]
+async fn a_force_notices_another_one_in_progress() {
+    let [mut first, mut second, mut third] = start_three().await;
+    for manager in [&mut first, &mut second, &mut third] {
+        manager.kill();
+    }
+    // A silent address lets the first force wait for an answer.
+    let silent = TcpListener::bind(third.server.remote()).unwrap();
+    let directory = first.directory.path();
+    let mut slow = command(&directory.join("state"), &socket_in(directory));
+    let mut slow = slow
+        .arg("--force-new-cluster")
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    let _asking = silent.accept().unwrap();
+    drop(silent);
+    let began = Instant::now();
+    let (_, text) = refused(second.directory.path(), &["--force-new-cluster"]);
+    let is_late = began.elapsed() > Duration::from_secs(4);
+    assert!(slow.wait().unwrap().success());
+    // After five seconds, the first force ends.
+    if is_late {
+        return skip(Need::FAST_MACHINE);
+    }
+    assert!(text.contains("is forcing a new cluster, too"), "{text}");
 }
 
 /// The dispatcher's own test shows that such a node gets three minutes.

@@ -107,7 +107,7 @@ fn continue_alone(settings: &Settings, vault: &Arc<Vault>, init: &Init) -> Resul
         moved = Some(enrollment);
     }
     let recovery::Alone { store, others, .. } =
-        recovery::continue_alone(vault).map_err(errors::of_run)?;
+        recovery::continue_alone(settings, vault).map_err(errors::of_run)?;
     for other in others {
         tracing::warn!(
             node = other.id,

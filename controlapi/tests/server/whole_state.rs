@@ -6,7 +6,7 @@ use control_rpc::statehouse::store_client::StoreClient;
 use control_rpc::statehouse::{
     DigestRequest, DigestResponse, Member, RestoreRequest, SaveRequest, StatusRequest,
 };
-use control_testing::Stated;
+use control_testing::{Need, Stated, skip};
 use store_objects::wire::{Annotations, ConfigSpec, CreateConfigRequest, ListConfigsRequest};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -197,6 +197,49 @@ async fn stated_restore_fills_only_an_empty_directory() {
     let again = String::from_utf8(restore.output().unwrap().stderr).unwrap();
     assert!(again.contains("is not empty"), "{again}");
     assert_eq!(Server::start(new.path()).await.configs().await, ["kept"]);
+}
+
+/// Regression: the restore gave the files to the owner of the volume. In Kubernetes, that is root, and only the group is the pod's.
+#[tokio::test]
+async fn stated_restore_needs_no_root_on_a_volume_that_its_group_may_write() {
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
+    use std::os::unix::process::CommandExt as _;
+
+    const USER: u32 = 1_000;
+    let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let [program, file, volume] = ["stated", "backup", "volume"].map(|it| new.path().join(it));
+    fs::create_dir(&volume).unwrap();
+    if chown(&volume, Some(0), Some(USER)).is_err() {
+        return skip(Need::ROOT);
+    }
+    // A process that is started meanwhile must not inherit the open file, so this process does not write it.
+    let mut copy = std::process::Command::new("cp");
+    assert!(
+        copy.arg(env!("CARGO_BIN_EXE_stated"))
+            .arg(&program)
+            .status()
+            .unwrap()
+            .success()
+    );
+    fs::write(
+        &file,
+        Server::start(old.path()).await.save().await.0.concat(),
+    )
+    .unwrap();
+    for (path, mode) in [
+        (new.path(), 0o755),
+        (&program, 0o755),
+        (&file, 0o644),
+        (&volume, 0o2775),
+    ] {
+        fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+    }
+    let mut restore = std::process::Command::new(program);
+    restore.uid(USER).gid(USER).arg("restore").arg(file);
+    let restored = restore.arg("--state-dir").arg(&volume).output().unwrap();
+    assert!(restored.status.success(), "{restored:?}");
+    assert_eq!(volume.join("log").metadata().unwrap().uid(), USER);
 }
 
 /// Regression: the state was written beside the directory, and then renamed. That fails for a mount point.

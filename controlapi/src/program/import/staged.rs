@@ -208,10 +208,11 @@ fn clear(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Changes the owner of a file, or of a directory and its content.
+/// Changes the owner of a file, or of a directory and its content. Only root may do that. Any other user keeps the files, for example on
+/// a volume that belongs to root and to the user's group.
 fn give(path: &Path, user: u32, group: u32) -> io::Result<()> {
     let metadata = fs::metadata(path)?;
-    if metadata.uid() == user {
+    if metadata.uid() == user || !rustix::process::geteuid().is_root() {
         return Ok(());
     }
     if metadata.is_dir() {

@@ -18,34 +18,20 @@ use super::open::OwnLog;
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
 /// Waits until the log in `state_dir` has ended, so that nothing can be written, and returns the cause.
-///
-/// Until then, logs a warning whenever saving the state begins to fail.
 pub(super) async fn failure(
     journal: Option<&OwnLog>,
     store: &Store<Orchestration>,
     state_dir: &Path,
 ) -> RunError {
     let path = state_dir.to_owned();
-    let mut reported = None;
     loop {
-        let (failure, save_error) = match journal {
-            Some(journal) => {
-                let stats = journal.stats();
-                (stats.failure, stats.save_error)
-            }
-            None => match store.failure() {
-                Some(AbortReason::Failed(cause)) => (Some(cause), None),
-                other => (other.map(|reason| reason.to_string()), None),
-            },
+        let failure = match (journal, store.failure()) {
+            (Some(journal), _) => journal.stats().failure,
+            (None, Some(AbortReason::Failed(cause))) => Some(cause),
+            (None, other) => other.map(|reason| reason.to_string()),
         };
         if let Some(reason) = failure {
             return RunError::Log { path, reason };
-        }
-        if save_error != reported {
-            if let Some(why) = &save_error {
-                tracing::warn!("cannot save the state, so the log keeps growing; retrying: {why}");
-            }
-            reported = save_error;
         }
         sleep(ASK_EVERY).await;
     }

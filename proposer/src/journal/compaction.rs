@@ -191,9 +191,17 @@ impl Compaction {
             self.retry = Some((Instant::now(), pause.min(RETRY_PAUSE_MAX)));
         }
         let mut stats = lock(&self.shared.log_stats);
+        let before = stats.checkpoint_error.take();
         stats.record_checkpoint(result.as_ref().err());
         stats.bytes = self.log_bytes();
+        let news = stats
+            .checkpoint_error
+            .clone()
+            .filter(|why| before.as_ref() != Some(why));
         drop(stats);
+        if let Some(why) = news {
+            tracing::warn!("cannot save the state, so the log keeps growing; retrying: {why}");
+        }
         for waiter in self.waiters.drain(..) {
             let result = match result {
                 Ok(position) => Ok(*position),

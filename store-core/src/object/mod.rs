@@ -56,8 +56,10 @@ thread_local! {
 /// [exact](Object::ENCODING_IS_EXACT).
 ///
 /// # Correctness
-/// - The key and the index keys of a stored value never change, not even through interior mutability.
-/// - The decoded value depends only on the bytes, and includes [`meta`](Object::meta).
+/// - No stored field changes through interior mutability once the store has the value, not even within its transaction. The log may already
+///   have the bytes, so the change would be lost.
+/// - The decoded value depends only on the bytes, and includes [`meta`](Object::meta). `jiff::ZonedDateTime` and `chrono::DateTime<Local>`
+///   break this rule, because they read the machine's time zones. Store an instant beside the zone's name instead.
 /// - Equal values have the same encoding. Otherwise equal replicas have different [digests](crate::Digest).
 /// - Decoding does not swap fields or reverse lists. The store cannot tell that from a `HashMap` that comes back in another order, so it
 ///   takes two encodings for equal if they have the same bytes in any order.
@@ -192,7 +194,7 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     ///
     /// On a full disk, the log stores it in place of a deleted object, so that a deletion always fits. It must differ from every
     /// stored object; leaving out [`Object::meta`] is enough. The default implementation returns `None`: the log always stores
-    /// the whole object, and the deletion of a large one may fail.
+    /// the whole object, so on a full disk the deletion of a large one may fail. `#[derive(Object)]` keeps that default.
     fn tombstone(&self) -> Option<Self> {
         None
     }

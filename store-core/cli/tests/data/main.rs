@@ -7,3 +7,4 @@ mod import;
 mod round_trip;
 mod sources;
 mod support;
+mod time_zones;

@@ -8,7 +8,10 @@ use std::io::{self, Cursor, Read, Write};
 use std::path::Path;
 
 #[cfg(unix)]
-pub use crate::disk::durable::replace_file;
+pub use crate::disk::{
+    backup_files::{save_as, save_in},
+    durable::replace_file,
+};
 use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
 use crate::encryption::key::Key;
 use crate::{FirstState, RestoreError, Stamp, StartError, erased};

@@ -1,9 +1,10 @@
 //! Creates directories and replaces whole files, durably and for their owner alone. After a crash, a file has its old or its new content.
 
+use std::ffi::OsStr;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
-use std::path::{self, Path};
+use std::path::{self, Path, PathBuf};
 use std::process;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -49,9 +50,8 @@ pub fn create_dir(dir: &Path) -> io::Result<()> {
 pub fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let part = path.with_extension(PART);
     remove_if_found(&part)?;
-    replace(create_new(&part)?, &part, path, |out| {
-        out.write_all(content)
-    })
+    let write = |out: &mut dyn Write| Ok((path.to_owned(), out.write_all(content)?));
+    replace(create_new(&part)?, &part, write).map(drop)
 }
 
 /// Replaces a file in a directory that others use, too, with what `write` writes. Its temporary name is one that no file has.
@@ -62,20 +62,48 @@ pub fn replace_file<T>(
     path: &Path,
     write: impl FnOnce(&mut dyn Write) -> io::Result<T>,
 ) -> io::Result<T> {
-    static FILES: AtomicU64 = AtomicU64::new(0);
     if path.metadata().is_ok_and(|found| !found.is_file()) {
         let what = "it is not a regular file";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
     }
+    let named = write_and_name(path, |out| Ok((path.to_owned(), write(out)?)));
+    named.map(|(_, written)| written)
+}
+
+/// Writes a file under a new name that begins with `draft`, and then gives it the path that `write` returns. The file is locked meanwhile,
+/// so that others can tell whether its writer still runs.
+pub(crate) fn write_and_name<T>(
+    draft: &Path,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<(PathBuf, T)>,
+) -> io::Result<(PathBuf, T)> {
+    static FILES: AtomicU64 = AtomicU64::new(0);
     loop {
         let number = FILES.fetch_add(1, Ordering::Relaxed);
-        let part = path.with_added_extension(format!("{}-{number}.{PART}", process::id()));
-        match create_new(&part) {
+        let part = draft.with_added_extension(format!("{}-{number}.{PART}", process::id()));
+        let file = match create_new(&part) {
             // A killed process with the same ID has left it.
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            file => return replace(file?, &part, path, write),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => continue,
+            file => file?,
+        };
+        // On a file system without locks, nobody removes the file either. Before the lock, another process may have removed it.
+        let _ = file.lock();
+        if part.exists() {
+            return replace(file, &part, write);
         }
     }
+}
+
+/// Whether [`write_and_name`] may have chosen this name.
+pub(crate) fn is_part(name: &OsStr) -> bool {
+    let numbers = || {
+        let (stem, numbers) = name
+            .to_str()?
+            .strip_suffix(PART)?
+            .strip_suffix('.')?
+            .rsplit_once('.')?;
+        numbers.split_once('-').filter(|_| !stem.is_empty())
+    };
+    numbers().is_some_and(|(id, number)| id.parse::<u32>().is_ok() && number.parse::<u64>().is_ok())
 }
 
 fn create_new(path: &Path) -> io::Result<File> {
@@ -89,14 +117,13 @@ fn create_new(path: &Path) -> io::Result<File> {
 fn replace<T>(
     mut file: File,
     part: &Path,
-    path: &Path,
-    write: impl FnOnce(&mut dyn Write) -> io::Result<T>,
-) -> io::Result<T> {
-    let written = write(&mut file).and_then(|written| {
+    write: impl FnOnce(&mut dyn Write) -> io::Result<(PathBuf, T)>,
+) -> io::Result<(PathBuf, T)> {
+    let written = write(&mut file).and_then(|(path, written)| {
         flush_file(&file)?;
-        fs::rename(part, path)?;
+        fs::rename(part, &path)?;
         flush_dir(&path.with_file_name("."))?;
-        Ok(written)
+        Ok((path, written))
     });
     // Fails if it was renamed.
     let _ = fs::remove_file(part);

@@ -4,6 +4,7 @@
 //!
 //! It needs Unix: the logs rely on flushes of directories, the identity of files, and permissions for the owner alone.
 
+pub(crate) mod backup_files;
 pub(crate) mod budget;
 pub(crate) mod compaction_limit;
 pub(crate) mod convert;

@@ -48,7 +48,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 }
 
 /// A backup that is not saved yet. See [`Store::backup`].
-#[must_use = "call `to_file` or `to_writer` to save it"]
+#[must_use = "call `to_file`, `to_dir` or `to_writer` to save it"]
 pub struct Backup<S: Schema> {
     store: Store<S>,
     key: Option<Key>,
@@ -75,6 +75,7 @@ impl<S: Schema> Backup<S> {
     /// Begins to write the backup to a file that only its owner can read.
     ///
     /// An existing file is replaced once the new one is complete and on disk. Until then, the new one has a name that ends with `.part`.
+    /// If its process is killed, the next backup into that directory removes it. A symbolic link or a device at `path` is refused.
     ///
     /// This method exists only on Unix, because it relies on the mode of the file and on a flush of its directory. On Windows, open a file
     /// yourself, and pass it to [`Backup::to_writer`].
@@ -82,8 +83,31 @@ impl<S: Schema> Backup<S> {
     pub fn to_file(self, path: impl AsRef<std::path::Path>) -> PendingBackup<BackupReport> {
         let path = path.as_ref().to_owned();
         self.begin(move |state, key| {
-            let written = backup::replace_file(&path, |out| write(state, key, out));
+            let written = backup::save_as(&path, |out| write(state, key, out));
             written.map_err(|source| BackupError::File { path, source })
+        })
+    }
+
+    /// Begins to write the backup to a new file in a directory, which it creates if necessary. The result has the file's path. Prefer this
+    /// to [`Backup::to_file`] for a schedule.
+    ///
+    /// The file is called `EPOCH-TIME-vVERSION.backup`, with the time in UTC. Once it is complete, the backups of its epoch with the lowest
+    /// versions are removed, until `keep` are left. The new one and the one with the greatest version always stay. Backups of other epochs
+    /// stay, too, so a store that was restored, or that began empty by mistake, displaces no earlier backup.
+    ///
+    /// Like `to_file`, this method exists only on Unix.
+    #[cfg(unix)]
+    pub fn to_dir(
+        self,
+        dir: impl AsRef<std::path::Path>,
+        keep: std::num::NonZeroUsize,
+    ) -> PendingBackup<(PathBuf, BackupReport)> {
+        let path = dir.as_ref().to_owned();
+        self.begin(move |state, key| {
+            let saved = backup::save_in(&path, keep, |out| {
+                Ok((state.epoch(), state.version(), write(state, key, out)?))
+            });
+            saved.map_err(|source| BackupError::File { path, source })
         })
     }
 

@@ -1,12 +1,14 @@
 //! The command line for a running service.
 
 use std::io::{self, BufReader, IsTerminal as _, Read as _, Write};
+use std::num::NonZeroUsize;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::{Parser, Subcommand};
-use proposer::backup::replace_file;
+use clap::{Arg, ArgAction, Parser, Subcommand};
+use proposer::backup::{save_as, save_in};
+use proposer::{Epoch, Version};
 
 use crate::admin::message::{self, Answer, Request};
 use crate::terminal::{exit_with, printable};
@@ -14,6 +16,11 @@ use crate::{Result, input};
 
 /// A service that runs answers `status` at once. The other commands take as long as the state is large.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+
+const NO_POSITION: &str = "the service runs an earlier release, which does not tell the epoch of a backup; restart it, or name a file";
+
+/// The ID of the flag `--keep`. It must differ from those of the program's global flags.
+const KEEP: &str = "backups_to_keep";
 
 /// Inspect, back up and repair a running service
 #[derive(Clone, Debug, Parser)]
@@ -32,9 +39,13 @@ pub enum AdminCommand {
     ///
     /// The backup contains everything that was committed before, and is encrypted if the log is. Commits continue meanwhile.
     #[non_exhaustive]
+    #[command(defer(with_dir_flag))]
     Backup {
-        /// The file to write, or `-` for standard output. An existing file is replaced once the new one is complete
+        /// The file to write, or `-` for standard output. An existing file is replaced once the new one is complete. With `--keep`, a directory
         file: PathBuf,
+        /// Add the backup to a directory, named by its epoch and time, and keep this many backups of that epoch. Other epochs stay
+        #[arg(id = KEEP, long = "keep", value_name = "COUNT")]
+        keep: Option<NonZeroUsize>,
         /// Save the state of this member without asking a leader. It works without a quorum, but may lack recent writes
         #[arg(long)]
         allow_stale: bool,
@@ -108,16 +119,39 @@ impl AdminCommand {
     pub fn run(&self, socket: impl AsRef<Path>, mut out: impl Write) -> Result {
         let mut from = self.send(socket.as_ref())?;
         let text = match self {
+            Self::Backup {
+                file,
+                keep: Some(_),
+                ..
+            } if input::is_stdin(file) => {
+                return Err("`--keep` needs a directory, and not `-`".into());
+            }
             Self::Backup { file, .. } if input::is_stdin(file) => {
                 // The output is the backup alone.
                 self.receive(&mut from, &mut out)?;
                 String::new()
             }
-            Self::Backup { file, .. } => {
-                let saved = replace_file(file, |file| self.receive(&mut from, file));
-                saved.map_err(|error| format!("{} is not written: {error}", file.display()))?
+            Self::Backup {
+                file, keep: None, ..
+            } => {
+                let saved = save_as(file, |file| self.receive(&mut from, file));
+                let failed = |error| format!("{} is not written: {error}", file.display());
+                saved.map_err(failed)?.text
             }
-            _ => self.receive(&mut from, &mut io::sink())?,
+            Self::Backup {
+                file: dir,
+                keep: Some(keep),
+                ..
+            } => {
+                let saved = save_in(dir, *keep, |file| {
+                    let Received { position, text } = self.receive(&mut from, file)?;
+                    let (epoch, version) = position.ok_or_else(|| io::Error::other(NO_POSITION))?;
+                    Ok((epoch, version, text))
+                });
+                let (path, text) = saved.map_err(|error| format!("{}: {error}", dir.display()))?;
+                format!("{text}file {}\n", printable(&path.display().to_string()))
+            }
+            _ => self.receive(&mut from, &mut io::sink())?.text,
         };
         out.write_all(text.as_bytes())?;
         Ok(out.flush()?)
@@ -126,7 +160,12 @@ impl AdminCommand {
     fn send(&self, socket: &Path) -> Result<BufReader<UnixStream>> {
         let request = match self.clone() {
             Self::Status { .. } => Request::Status,
-            Self::Backup { allow_stale, .. } => Request::Backup { allow_stale },
+            Self::Backup {
+                allow_stale, keep, ..
+            } => Request::Backup {
+                allow_stale,
+                with_position: keep.is_some(),
+            },
             Self::Member(MemberCommand::Add { id, address }) => Request::Add { id, address },
             Self::Member(MemberCommand::Remove { id }) => Request::Remove { id },
             Self::Member(MemberCommand::Replace { old, new, address }) => {
@@ -147,27 +186,57 @@ impl AdminCommand {
         Ok(BufReader::new(stream))
     }
 
-    /// Copies the pieces of a backup to `backup`, and returns the text of the last answer.
+    /// Copies the pieces of a backup to `backup`, and returns the other answers.
     fn receive(
         &self,
         from: &mut BufReader<UnixStream>,
         backup: &mut dyn Write,
-    ) -> io::Result<String> {
-        loop {
+    ) -> io::Result<Received> {
+        let mut position = None;
+        let text = loop {
             match message::receive(from).map_err(unanswered)? {
                 // If the piece is cut off, the next line is missing.
                 Answer::Piece(bytes) => {
                     _ = io::copy(&mut from.take(bytes), backup).map_err(unanswered)?;
                 }
-                Answer::Status(status) if matches!(self, Self::Status { json: true }) => {
-                    return Ok(serde_json::to_string(&status)? + "\n");
+                Answer::Position { epoch, version } => {
+                    position = Some((Epoch::new(epoch), Version::new(version)));
                 }
-                Answer::Status(status) => return Ok(printable(&status.to_string())),
-                Answer::Done(text) => return Ok(printable(&text) + "\n"),
+                Answer::Status(status) if matches!(self, Self::Status { json: true }) => {
+                    break serde_json::to_string(&status)? + "\n";
+                }
+                Answer::Status(status) => break printable(&status.to_string()),
+                Answer::Done(text) => break printable(&text) + "\n",
                 Answer::Failed(why) => return Err(io::Error::other(why)),
             }
-        }
+        };
+        Ok(Received { position, text })
     }
+}
+
+/// The answers to a request, without the pieces of a backup.
+struct Received {
+    /// The position of a backup, if the request has asked for it.
+    position: Option<(Epoch, Version)>,
+    text: String,
+}
+
+/// Lets `backup DIR --keep N` also be written with `--dir`, unless the program has a global flag of that name, which must keep its meaning.
+fn with_dir_flag(backup: clap::Command) -> clap::Command {
+    let is_dir = |arg: &Arg| {
+        let aliases = arg.get_all_aliases().unwrap_or_default();
+        arg.get_long() == Some("dir") || aliases.contains(&"dir")
+    };
+    if backup.get_arguments().any(is_dir) {
+        return backup;
+    }
+    let flag = Arg::new("backup_is_directory")
+        .long("dir")
+        .action(ArgAction::SetTrue);
+    backup.arg(
+        flag.requires(KEEP)
+            .help("FILE is a directory, as in `backup --dir DIR --keep 24`"),
+    )
 }
 
 fn unanswered(error: io::Error) -> io::Error {

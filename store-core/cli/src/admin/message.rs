@@ -17,19 +17,38 @@ const LINE_BYTES_MAX: u64 = 1 << 20;
 #[serde(rename_all = "snake_case")]
 pub(super) enum Request {
     Status,
-    Backup { allow_stale: bool },
-    Add { id: u64, address: String },
-    Remove { id: u64 },
-    Replace { old: u64, new: u64, address: String },
+    Backup {
+        allow_stale: bool,
+        /// Asks for an [`Answer::Position`]. Release 0.2.11 ignores this field.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        with_position: bool,
+    },
+    Add {
+        id: u64,
+        address: String,
+    },
+    Remove {
+        id: u64,
+    },
+    Replace {
+        old: u64,
+        new: u64,
+        address: String,
+    },
     HandOver,
 }
 
-/// Each answer but `Piece` is the last one.
+/// Each answer but `Piece` and `Position` is the last one.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Answer {
     /// This many bytes of a backup follow the line.
     Piece(u64),
+    /// Follows the last piece of a backup.
+    Position {
+        epoch: u64,
+        version: u64,
+    },
     Status(Box<Status>),
     /// A text for the operator.
     Done(String),
@@ -53,20 +72,23 @@ pub(super) fn receive<T: DeserializeOwned>(from: &mut impl BufRead) -> io::Resul
 mod tests {
     use super::*;
 
-    /// Six requests, and then four answers.
-    const FORMAT_1: &str = include_str!("../../tests/fixtures/admin-1.jsonl");
+    /// Reads and writes the requests in a fixture, and then its answers.
+    fn assert_kept(recorded: &str, requests: usize) {
+        let (mut from, mut again) = (recorded.as_bytes(), Vec::new());
+        for _ in 0..requests {
+            send(&mut again, &receive::<Request>(&mut from).unwrap()).unwrap();
+        }
+        while !from.is_empty() {
+            send(&mut again, &receive::<Answer>(&mut from).unwrap()).unwrap();
+        }
+        assert_eq!(String::from_utf8(again).unwrap(), recorded);
+        let end = receive::<Answer>(&mut from).unwrap_err();
+        assert_eq!(end.kind(), io::ErrorKind::UnexpectedEof);
+    }
 
     #[test]
     fn messages_keep_their_format() {
-        let (mut from, mut again) = (FORMAT_1.as_bytes(), Vec::new());
-        for _ in 0..6 {
-            send(&mut again, &receive::<Request>(&mut from).unwrap()).unwrap();
-        }
-        for _ in 0..4 {
-            send(&mut again, &receive::<Answer>(&mut from).unwrap()).unwrap();
-        }
-        assert_eq!(String::from_utf8(again).unwrap(), FORMAT_1);
-        let end = receive::<Answer>(&mut from).unwrap_err();
-        assert_eq!(end.kind(), io::ErrorKind::UnexpectedEof);
+        assert_kept(include_str!("../../tests/fixtures/admin-1.jsonl"), 6);
+        assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
     }
 }

@@ -3,7 +3,7 @@
 use std::io::{self, BufWriter, Write};
 use std::os::unix::net::UnixStream;
 
-use store_core::{BackupError, Schema, Store};
+use store_core::{BackupError, BackupReport, Schema, Store};
 
 use crate::Result;
 use crate::admin::message::{self, Answer, Request};
@@ -18,8 +18,6 @@ pub(super) struct Service<S: Schema> {
 
 /// A `Raft`, which exists only with the feature `raft`.
 pub(super) trait Member: Send + Sync {
-    fn cluster(&self) -> Option<String>;
-
     /// Carries out a request about the members, and says what has happened.
     fn carry_out(&self, request: Request) -> Result<String>;
 }
@@ -28,11 +26,15 @@ impl<S: Schema> Service<S> {
     /// Returns the last answer. Sends the earlier ones to `stream`.
     pub(super) fn answer(&self, request: Request, stream: &UnixStream) -> Result<Answer> {
         match (request, &self.member) {
-            (Request::Status, member) => {
-                let cluster = member.as_ref().and_then(|member| member.cluster());
-                Ok(Answer::Status(Box::new(Status::of(&self.store, cluster))))
+            (Request::Status, _) => Ok(Answer::Status(Box::new(Status::of(&self.store)))),
+            (Request::Backup { allow_stale, with_position }, _) => {
+                let report = self.backup(allow_stale, stream)?;
+                let (epoch, version) = (report.epoch.get(), report.version.get());
+                if with_position {
+                    message::send(stream, &Answer::Position { epoch, version })?;
+                }
+                Ok(Answer::Done(format!("{report}\nepoch {epoch}")))
             }
-            (Request::Backup { allow_stale }, _) => self.backup(allow_stale, stream).map(Answer::Done),
             (request, Some(member)) => member.carry_out(request).map(Answer::Done),
             (_, None) if self.store.cluster().is_some() => {
                 Err("the program has not given its member to the socket; it must call `AdminSocket::member`".into())
@@ -41,7 +43,7 @@ impl<S: Schema> Service<S> {
         }
     }
 
-    fn backup(&self, allows_stale: bool, stream: &UnixStream) -> Result<String> {
+    fn backup(&self, allows_stale: bool, stream: &UnixStream) -> Result<BackupReport> {
         let backup = self.store.backup();
         let backup = if allows_stale {
             backup.allow_stale()
@@ -56,7 +58,7 @@ impl<S: Schema> Service<S> {
             _ => error.to_string(),
         })?;
         out.flush()?;
-        Ok(report.to_string())
+        Ok(report)
     }
 }
 
@@ -81,10 +83,6 @@ impl Write for Pieces {
 
 #[cfg(feature = "raft")]
 impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
-    fn cluster(&self) -> Option<String> {
-        self.cluster_id().map(|id| id.to_string())
-    }
-
     fn carry_out(&self, request: Request) -> Result<String> {
         use proposer::MemberId;
 

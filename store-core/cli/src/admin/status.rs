@@ -7,11 +7,14 @@ use proposer::ClusterStats;
 use serde::{Deserialize, Serialize};
 use store_core::{Schema, Store};
 
-/// Times are in seconds since 1970. IDs are text, because many JSON programs round large numbers.
+/// Times are in seconds since 1970. IDs and epochs are text, because many JSON programs round large numbers.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Status {
     has_state: bool,
     version: u64,
+    /// Release 0.2.11 sends none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    epoch: Option<String>,
     state_bytes: Option<u64>,
     quota: Option<u64>,
     problems: Vec<String>,
@@ -47,7 +50,7 @@ struct Member {
 }
 
 impl Status {
-    pub(super) fn of<S: Schema>(store: &Store<S>, cluster_id: Option<String>) -> Self {
+    pub(super) fn of<S: Schema>(store: &Store<S>) -> Self {
         let (view, stats, log) = (store.view(), store.stats(), store.log_stats());
         let cluster = store.cluster().map(proposer::Cluster::stats);
         let checkpoint_error = log.as_ref().and_then(|log| log.checkpoint_error.as_ref());
@@ -79,23 +82,32 @@ impl Status {
                 "the certificate of this member has expired",
             ),
         ];
+        let members = cluster.iter().flat_map(|of| &of.members);
+        let silent = members.filter(|it| it.is_voter && !it.is_in_contact);
+        let silent = silent.map(|it| {
+            format!(
+                "member {} at {} has a vote, but is silent",
+                it.id, it.address
+            )
+        });
         Self {
             has_state: view.has_state(),
             version: view.version().get(),
+            epoch: Some(view.epoch().to_string()),
             state_bytes: stats.state_bytes,
             quota: stats.quota,
-            problems: problems.into_iter().flatten().collect(),
+            problems: problems.into_iter().flatten().chain(silent).collect(),
             log: log.map(|log| Log {
                 bytes: log.bytes,
                 last_checkpoint: log.last_checkpoint.map(seconds),
             }),
-            cluster: cluster.map(|stats| Cluster::of(stats, cluster_id)),
+            cluster: cluster.map(Cluster::of),
         }
     }
 }
 
 impl Cluster {
-    fn of(stats: ClusterStats, id: Option<String>) -> Self {
+    fn of(stats: ClusterStats) -> Self {
         let members = stats.members.into_iter().map(|member| Member {
             id: member.id.to_string(),
             address: member.address,
@@ -106,7 +118,7 @@ impl Cluster {
             lag: member.lag,
         });
         Self {
-            id,
+            id: stats.cluster_id,
             member: stats.id.to_string(),
             term: stats.term.get(),
             certificate_expiry: stats.certificate_expiry.map(seconds),
@@ -134,6 +146,9 @@ impl fmt::Display for Status {
             }
         }
         line("version", self.version.to_string())?;
+        if let Some(epoch) = &self.epoch {
+            line("epoch", epoch.clone())?;
+        }
         if let Some(bytes) = self.state_bytes {
             let quota = self.quota.map_or("no quota".to_owned(), |quota| {
                 format!("quota {quota} bytes")

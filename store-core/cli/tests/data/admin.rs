@@ -30,7 +30,7 @@ fn bytes(socket: &Path, line: &str) -> Result<Vec<u8>, String> {
         .map_err(|error| error.to_string())
 }
 
-fn run(socket: &Path, line: &str) -> Result<String, String> {
+pub(crate) fn run(socket: &Path, line: &str) -> Result<String, String> {
     bytes(socket, line).map(|out| String::from_utf8(out).unwrap())
 }
 
@@ -39,7 +39,7 @@ fn status(socket: &Path) -> Value {
 }
 
 #[track_caller]
-fn assert_fails(result: Result<impl std::fmt::Debug, impl ToString>, expected: &str) {
+pub(crate) fn assert_fails(result: Result<impl std::fmt::Debug, impl ToString>, expected: &str) {
     let error = result.map_err(|error| error.to_string()).unwrap_err();
     assert!(error.contains(expected), "{error}");
 }
@@ -61,7 +61,8 @@ fn a_journal_has_status_and_backup() {
     // The backup has several pieces.
     add(&store, 4, &"x".repeat(60_000));
 
-    let found = status(&socket);
+    let (found, epoch) = (status(&socket), store.view().epoch());
+    assert_eq!(found["epoch"], epoch.to_string());
     assert_eq!(
         [&found["version"], &found["problems"], &found["cluster"]],
         [&json!(4), &json!([]), &Value::Null]
@@ -69,7 +70,7 @@ fn a_journal_has_status_and_backup() {
     assert!(
         run(&socket, "status")
             .unwrap()
-            .starts_with("version      4\n")
+            .starts_with(&format!("version      4\nepoch        {epoch}\n"))
     );
     let file = site.path("jobs.backup");
     let printed = run(&socket, &format!("backup {}", file.display())).unwrap();
@@ -79,7 +80,7 @@ fn a_journal_has_status_and_backup() {
     ] {
         let report = check_backup::<Tables>(&*backup, None).unwrap();
         assert_eq!(
-            (report.digest, format!("{report}\n")),
+            (report.digest, format!("{report}\nepoch {epoch}\n")),
             (store.view().digest(), printed.clone())
         );
     }
@@ -252,9 +253,13 @@ fn status_and_a_stale_backup_need_no_quorum() {
     cluster.cut_off(alone.id);
     assert_fails(run(&socket, "backup -"), "--allow-stale");
     check_backup::<Tables>(&*bytes(&socket, "backup --allow-stale -").unwrap(), None).unwrap();
-    assert_eq!(
-        status(&socket)["problems"],
-        json!(["this member knows no leader"])
-    );
+    let mut problems = vec!["this member knows no leader".to_owned()];
+    for other in cluster.members().iter().filter(|it| it.id != alone.id) {
+        let (id, address) = (other.id, &other.address);
+        problems.push(format!(
+            "member {id} at {address} has a vote, but is silent"
+        ));
+    }
+    assert_eq!(status(&socket)["problems"], json!(problems));
     assert!(run(&socket, "status").unwrap().contains("follower  silent"));
 }

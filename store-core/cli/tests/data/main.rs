@@ -1,6 +1,7 @@
 //! The subcommands, on the tables of the tutorial.
 
 mod admin;
+mod backups;
 mod damage;
 mod fields;
 mod import;

@@ -1,0 +1,146 @@
+//! Puts backups into files, and removes the files that earlier backups have left.
+//!
+//! It removes only what it recognizes: an unfinished backup that no process is writing, and surplus backups of one epoch.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write};
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use crate::disk::durable::{create_dir, is_part, write_and_name};
+use crate::disk::files::remove_if_found;
+use crate::{Epoch, Version};
+
+/// The stamp of a plain backup, and that of an encrypted one, begin with this.
+const MAGIC: &[u8] = b"STATE";
+const EXTENSION: &str = ".backup";
+
+/// Writes a backup to a file, which it replaces once the backup is complete and durable.
+///
+/// # Errors
+/// If `write` or the disk fails, or `path` exists and is not a regular file.
+pub fn save_as<T>(
+    path: &Path,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<T>,
+) -> io::Result<T> {
+    let what = match path.symlink_metadata() {
+        Ok(found) if found.is_symlink() => "it is a symbolic link; name the file itself",
+        Ok(found) if !found.is_file() => "it is not a regular file",
+        _ => {
+            remove_abandoned(&path.with_file_name("."));
+            let named = write_and_name(path, |out| Ok((path.to_owned(), write(out)?)));
+            return named.map(|(_, written)| written);
+        }
+    };
+    Err(io::Error::new(io::ErrorKind::InvalidInput, what))
+}
+
+/// Writes a backup to a new file in a directory, and returns its path. `write` returns the position of the backup. Then removes the oldest
+/// backups of that epoch, until `keep` are left.
+///
+/// # Errors
+/// If `write` or the disk fails.
+pub fn save_in<T>(
+    dir: &Path,
+    keep: NonZeroUsize,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<(Epoch, Version, T)>,
+) -> io::Result<(PathBuf, T)> {
+    create_dir(dir)?;
+    remove_abandoned(dir);
+    let (path, (epoch, written)) = write_and_name(&dir.join("backup"), |out| {
+        let (epoch, version, written) = write(out)?;
+        let name = name(epoch, SystemTime::now(), version)?;
+        Ok((dir.join(name), (epoch, written)))
+    })?;
+    prune(dir, epoch, &path, keep).map_err(|error| {
+        let what = format!(
+            "{} is saved, but older backups stay: {error}",
+            path.display()
+        );
+        io::Error::new(error.kind(), what)
+    })?;
+    Ok((path, written))
+}
+
+/// Returns `EPOCH-TIME-vVERSION.backup`. The time has no colons, because `scp` and `kubectl cp` would take them for the end of a host.
+fn name(epoch: Epoch, time: SystemTime, version: Version) -> io::Result<String> {
+    use std::fmt::Write as _;
+
+    let mut text = String::new();
+    let time = humantime::format_rfc3339_millis(time.max(SystemTime::UNIX_EPOCH));
+    write!(text, "{time}").map_err(|_| io::Error::other("the clock is beyond the year 9999"))?;
+    let time = text.replace(['-', ':'], "");
+    Ok(format!("{epoch}-{time}-v{version}{EXTENSION}"))
+}
+
+/// Returns the version in a [`name`] of this epoch.
+fn version_in(name: &str, epoch: Epoch) -> Option<u64> {
+    let rest = name.strip_prefix(&format!("{epoch}-"))?;
+    let (time, version) = rest.strip_suffix(EXTENSION)?.split_once("-v")?;
+    let shape = time.replace(|it: char| it.is_ascii_digit(), "0");
+    (shape == "00000000T000000.000Z").then(|| version.parse().ok())?
+}
+
+/// Keeps `new`, and the other backups with the greatest versions. So neither a wrong clock nor a stale member displaces a later state.
+fn prune(dir: &Path, epoch: Epoch, new: &Path, keep: NonZeroUsize) -> io::Result<()> {
+    let mut others = Vec::new();
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        let version = entry
+            .file_name()
+            .to_str()
+            .and_then(|it| version_in(it, epoch));
+        if version.is_some() && entry.path() != new && entry.file_type()?.is_file() {
+            others.push((version, entry.path()));
+        }
+    }
+    others.sort();
+    let saved = new
+        .file_name()
+        .and_then(|it| version_in(it.to_str()?, epoch));
+    // With room for one file, a stale backup must not replace the latest state either.
+    let has_later = others.last().is_some_and(|(version, _)| *version > saved);
+    let kept = (keep.get() - 1).max(has_later.into());
+    for (_, path) in others.iter().rev().skip(kept) {
+        remove_if_found(path)?;
+    }
+    Ok(())
+}
+
+/// Removes the unfinished backups whose processes have ended. An error only costs space, so it must not prevent the next backup.
+fn remove_abandoned(dir: &Path) {
+    let remove = |path: &Path| -> io::Result<()> {
+        // Some file systems lock only files that are open for writing.
+        let file = File::options().read(true).write(true).open(path)?;
+        file.try_lock()?;
+        let mut begin = Vec::new();
+        (&file).take(MAGIC.len() as u64).read_to_end(&mut begin)?;
+        if MAGIC.starts_with(&begin) {
+            fs::remove_file(path)?;
+        }
+        Ok(())
+    };
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        if is_part(&entry.file_name()) && entry.file_type().is_ok_and(|kind| kind.is_file()) {
+            let _ = remove(&entry.path());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_name_keeps_its_format() {
+        let recorded = include_str!("../../tests/fixtures/backup-name-1").trim_end();
+        let time = SystemTime::UNIX_EPOCH + Duration::from_millis(1_798_879_644_005);
+        let (epoch, version) = (Epoch::new(1_798), Version::new(12));
+        assert_eq!(name(epoch, time, version).unwrap(), recorded);
+        assert_eq!(version_in(recorded, epoch), Some(12));
+        assert_eq!(version_in(recorded, Epoch::new(179)), None);
+    }
+}

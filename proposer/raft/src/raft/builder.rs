@@ -212,7 +212,8 @@ impl<T: Payload> RaftBuilder<T> {
     /// Ends the cluster `ended`, and lets `survivor` continue as the only member of a new one. Use it after a majority was lost for good,
     /// because the remaining members can no longer commit. If several remain, choose the one with the newest log.
     ///
-    /// A member logs the ID of its cluster at each start, and [`Raft::cluster_id`] returns it. All members may have this setting:
+    /// A member logs the ID of its cluster at each start, and [`Raft::cluster_id`] returns it. Give the setting to the survivor first,
+    /// because it cannot compare its log with a member that has failed to start. Afterwards, all members may have it:
     ///
     /// | the storage belongs to | the start |
     /// |---|---|
@@ -227,7 +228,7 @@ impl<T: Payload> RaftBuilder<T> {
     /// majority runs, or if any answer shows a newer log, another force in progress, or another cluster, which may have succeeded this one.
     /// Members that are empty, or give no answer within five seconds, do not count.
     ///
-    /// No rule can see a member that is stopped or cut off. So **remove the setting afterwards, and destroy the other members' storage.**
+    /// No rule can see a member that is stopped or cut off. So **destroy the other members' storage, and then remove the setting.**
     /// Otherwise an old copy of the survivor's directory can force again, and the lost members may together still have a quorum.
     pub const fn force_new_cluster_from(mut self, survivor: MemberId, ended: ClusterId) -> Self {
         self.settings.force = Some((survivor, ended));

@@ -4,10 +4,10 @@ use std::sync::{Arc, Barrier, Once};
 use std::{fs, thread};
 
 use proposer_raft::{
-    ClusterId, Connection, MemberId, RaftBuilder, RaftOptions, StartError, Transport,
-    TransportFuture,
+    ClusterId, Connection, MemberId, Raft, RaftBuilder, RaftOptions, StartError, Storage,
+    Transport, TransportFuture,
 };
-use store_core::Read as _;
+use store_core::{Read as _, Store};
 
 use crate::support::*;
 
@@ -132,6 +132,27 @@ fn an_old_copy_of_the_survivor_finds_its_successor() {
     assert_refused(
         force(&[(ONE, "member-1"), (FOUR, "member-4")]),
         "member 4 at member-4 belongs to cluster",
+    );
+}
+
+/// A force never asked at its own address.
+#[test]
+fn an_old_copy_on_another_machine_finds_its_original() {
+    let [dir, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let cluster = on_disk(3, dir.path(), RaftOptions::default());
+    let ended = ended(&cluster);
+    cluster.stop_all();
+    let old = elsewhere.path().join("1");
+    copy(&dir.path().join("1"), &old);
+    cluster.force(ONE).unwrap();
+
+    let copy = Raft::builder(ONE).storage(Storage::open(old).unwrap());
+    let copy = copy.transport(cluster.network().member("elsewhere"));
+    let raft = copy.force_new_cluster_from(ONE, ended).join().unwrap();
+    let error = Store::<Jobs>::new(Arc::new(raft)).unwrap_err().to_string();
+    assert!(
+        error.contains("member 1 at member-1 belongs to cluster"),
+        "{error}"
     );
 }
 

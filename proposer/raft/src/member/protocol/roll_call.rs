@@ -4,7 +4,8 @@
 //! In particular, an empty member does not adopt the cluster that is about to end.
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -35,15 +36,23 @@ pub(crate) struct Answer {
     pub(crate) last: Option<LogId>,
     /// The last entry that it knows to be committed.
     pub(crate) committed: Option<LogId>,
+    /// A random number that tells running copies of one directory apart.
+    instance: u64,
 }
 
 impl Answer {
+    /// Whether this member has given the answer itself.
+    pub(crate) fn is_from(&self, dialer: &Dialer) -> bool {
+        self.instance == instance(dialer)
+    }
+
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend(self.cluster.map_or(0, |id| id.0).to_le_bytes());
         out.number(self.id);
         out.push(self.is_forcing.into());
         out.log_id(self.last.as_ref());
         out.log_id(self.committed.as_ref());
+        out.number(self.instance);
     }
 
     /// Ignores what later releases append.
@@ -57,8 +66,15 @@ impl Answer {
             is_forcing: from.flag()?,
             last: from.log_id()?,
             committed: from.log_id()?,
+            instance: from.number()?,
         })
     }
+}
+
+fn instance(dialer: &Dialer) -> u64 {
+    // The standard library's hasher has random keys.
+    static PROCESS: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    PROCESS.hash_one(Arc::as_ptr(&dialer.peers))
 }
 
 /// What is at the address of a member.
@@ -101,6 +117,7 @@ pub(super) fn answer(dialer: &Dialer, is_forcing: bool) -> Frame {
                 is_forcing,
                 last: log.last().map(log_id),
                 committed: committed.flatten(),
+                instance: instance(dialer),
             };
             Frame::new(kind::ANSWER, |out| answer.encode(out))
         }
@@ -190,6 +207,7 @@ mod tests {
             is_forcing: true,
             last: Some(LogId::new_term_index(7, 300)),
             committed: Some(LogId::new_term_index(6, 5)),
+            instance: 9,
         };
         let mut out = Vec::new();
         answer.encode(&mut out);

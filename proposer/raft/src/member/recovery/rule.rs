@@ -1,4 +1,4 @@
-//! The rule for a force. It asks every other member in its log and in its list.
+//! The rule for a force. It asks at every address in its log and in its list: a copy of a directory may run at another one.
 //!
 //! It is refused if a majority runs, or if any answer shows a newer log, another force in progress, or another cluster. A member does not
 //! record the cluster that it has succeeded, so each other cluster counts as a successor.
@@ -50,16 +50,14 @@ async fn ask_all<'a>(
     members: &'a Membership,
     listed: &'a BTreeMap<u64, String>,
 ) -> Vec<Asked<'a>> {
-    let others = members.nodes().chain(listed);
-    let others: BTreeSet<_> = others.filter(|(id, _)| **id != dialer.id).collect();
-    let asked = others.into_iter().map(async |(expected, address)| {
+    let all: BTreeSet<_> = members.nodes().chain(listed).collect();
+    let asked = all.into_iter().map(async |(expected, address)| {
         let presence = roll_call(dialer, *expected, address).await;
         let id = match presence {
-            // This member has taken over the address.
-            Presence::Answers(Answer { id, is_forcing, .. }) if id == dialer.id && is_forcing => {
-                return None;
-            }
+            Presence::Answers(answer) if answer.is_from(dialer) => return None,
             Presence::Answers(Answer { id, .. }) => id,
+            // This member need not reach itself.
+            _ if *expected == dialer.id => return None,
             _ => *expected,
         };
         Some(Asked {
@@ -88,7 +86,7 @@ fn other_force(all: &[Asked<'_>], log: &dyn Log) -> Option<String> {
         Some(theirs) if Some(theirs) != own => Some(format!(
             "{asked} belongs to cluster {theirs}, which may have succeeded this one, so nothing was changed. To go on with that cluster, \
              keep this directory, and add a member with a new ID and an empty one. To give up the data of that cluster, stop all its \
-             members for good, and force again"
+             members for good, and force again. If it is unrelated, block that address while you force"
         )),
         _ => None,
     })

@@ -4,7 +4,7 @@
 //! the running server would be left in its command line, and throw out new managers at each restart.
 
 use std::io::{self, Write as _};
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use control_core::Refusal;
@@ -135,7 +135,12 @@ fn listen(
     let logged = || {
         // The force reports a log that cannot be read.
         let full = storage.address_of(id).ok()??;
-        Some(parts(&full).1.to_owned())
+        let address = parts(&full).1;
+        // A machine often resolves its own name to a loopback address.
+        Some(match address.parse::<SocketAddr>() {
+            Ok(_) => address.to_owned(),
+            Err(_) => format!("0.0.0.0:{}", address.rsplit_once(':')?.1),
+        })
     };
     // A server with an engine has the default, although it may have been enrolled with another port.
     let given = settings.options.listen_remote.as_deref();

@@ -252,7 +252,14 @@ async fn a_force_notices_another_one_in_progress() {
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
-    let _asking = silent.accept().unwrap();
+    silent.set_nonblocking(true).unwrap();
+    let _asking = loop {
+        match silent.accept() {
+            Ok(asking) => break asking,
+            Err(_) => assert_eq!(slow.try_wait().unwrap(), None, "it has not asked"),
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    };
     drop(silent);
     let began = Instant::now();
     let (_, text) = refused(second.directory.path(), &["--force-new-cluster"]);

@@ -36,8 +36,8 @@ pub fn save_as<T>(
     Err(io::Error::new(io::ErrorKind::InvalidInput, what))
 }
 
-/// Writes a backup to a new file in a directory, and returns its path. `write` returns the position of the backup. Then removes the oldest
-/// backups of that epoch, until `keep` are left.
+/// Writes a backup to a new file in a directory, and returns its path. `write` returns the position of the backup. Then removes that epoch's
+/// backups with the lowest versions, until `keep` are left.
 ///
 /// # Errors
 /// If `write` or the disk fails.
@@ -99,8 +99,9 @@ fn prune(dir: &Path, epoch: Epoch, new: &Path, keep: NonZeroUsize) -> io::Result
     let saved = new
         .file_name()
         .and_then(|it| version_in(it.to_str()?, epoch));
-    // With room for one file, a stale backup must not replace the latest state either.
-    let has_later = others.last().is_some_and(|(version, _)| *version > saved);
+    // With room for one file, a stale backup must not replace the latest state, and two backups at once must not remove each other.
+    let is_later = |(version, path): &(_, PathBuf)| (*version, path.as_path()) > (saved, new);
+    let has_later = others.last().is_some_and(is_later);
     let kept = (keep.get() - 1).max(has_later.into());
     for (_, path) in others.iter().rev().skip(kept) {
         remove_if_found(path)?;
@@ -142,5 +143,23 @@ mod tests {
         assert_eq!(name(epoch, time, version).unwrap(), recorded);
         assert_eq!(version_in(recorded, epoch), Some(12));
         assert_eq!(version_in(recorded, Epoch::new(179)), None);
+    }
+
+    /// Each removed the other.
+    #[test]
+    fn of_two_backups_of_one_version_at_once_one_stays() {
+        for order in [[0, 1], [1, 0]] {
+            let (dir, epoch) = (tempfile::tempdir().unwrap(), Epoch::new(1));
+            let paths = [0, 1].map(|seconds| {
+                let time = SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
+                let path = dir.path().join(name(epoch, time, Version::new(5)).unwrap());
+                fs::write(&path, "").unwrap();
+                path
+            });
+            for at in order {
+                prune(dir.path(), epoch, &paths[at], NonZeroUsize::MIN).unwrap();
+            }
+            assert_eq!(paths.map(|path| path.exists()), [false, true]);
+        }
     }
 }

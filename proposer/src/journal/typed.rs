@@ -35,8 +35,8 @@ use crate::{
 /// commit). A background thread writes checkpoints, called *saved states*, so that the log can be compacted. `docs/journal.md` in the
 /// repository describes crash recovery and disk use.
 ///
-/// Only one process can use a directory at a time. In a forked child, writes fail, and stopping does nothing. So start the journal after a
-/// fork. Dropping a journal stops it.
+/// Only one process can use a directory at a time. In a forked child, nothing commits, and stopping does nothing. So start the journal after
+/// a fork. Dropping a journal stops it.
 pub struct Journal<T: Payload>(AnyJournal, PhantomData<fn() -> T>);
 
 impl<T: Payload> Journal<T> {

@@ -7,7 +7,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
-use std::{fmt, thread};
+use std::{fmt, process, thread};
 
 use proposer::threads;
 use store_core::{Schema, Store};
@@ -40,6 +40,8 @@ pub struct AdminServer {
     /// The listening thread has only a weak reference.
     answerer: Option<Arc<Answerer>>,
     running: Arc<Running>,
+    /// The ID of the process that listens. A forked child must leave its socket alone.
+    process: u32,
 }
 
 /// Counts the commands that have no answer yet.
@@ -93,6 +95,7 @@ impl AdminServer {
             inode: fs::symlink_metadata(path)?.ino(),
             answerer: Some(answerer),
             running: Arc::default(),
+            process: process::id(),
         };
         let running = Arc::clone(&server.running);
         let thread = threads::builder("admin").spawn(move || accept(&listener, &weak, &running));
@@ -102,6 +105,9 @@ impl AdminServer {
 
 impl Drop for AdminServer {
     fn drop(&mut self) {
+        if self.process != process::id() {
+            return;
+        }
         self.running.await_end();
         self.answerer = None;
         if fs::symlink_metadata(&self.path).is_ok_and(|found| found.ino() == self.inode) {

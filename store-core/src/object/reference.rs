@@ -206,7 +206,7 @@ pub enum ReferenceError {
         target_key: String,
     },
     /// A cascade cannot be deleted in portions, because a part that cannot be divided exceeds the limits of one transaction. That part is a
-    /// cycle of references, or one object that is larger than the log's limit.
+    /// cycle of references.
     #[error(
         "{table} {key} cannot be deleted, because it and the objects on a cycle with it, {objects} in all, are too much for one \
          transaction; first open the cycle with an update, or make the objects smaller"

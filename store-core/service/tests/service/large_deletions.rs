@@ -121,7 +121,7 @@ async fn objects_at_the_limit_are_deleted_in_every_way_after_their_table_has_gro
             3 => {
                 _ = store
                     .batch_each(&ids, |tx, id| tx.delete::<Note>(id).map(drop))
-                    .unwrap()
+                    .unwrap();
             }
             4 => {
                 for id in ids {

@@ -57,6 +57,8 @@ macro_rules! guide {
         /// [Upgrades]: crate#in-the-repository
         /// [some exceptions]: crate#in-the-repository
         /// [Benchmarks]: crate#in-the-repository
+        /// [Large objects]: crate::guides::large_objects#stowing-an-existing-field
+        /// [changing a table]: crate::guides::changing_a_table#a-rolling-upgrade
         /// [exact]: derive@crate::Object#exact-tables
         /// [quota]: crate#in-the-repository
         ///

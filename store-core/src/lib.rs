@@ -123,6 +123,8 @@ pub use object::meta::Meta;
 pub use object::point_in_time::PointInTime;
 pub use object::query::Query;
 pub use object::reference::ReferenceError;
+#[cfg(feature = "derive")]
+pub use object::stowed::{StowError, Stowed};
 #[doc(no_inline)]
 pub use plumbing::*;
 pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, RestoreError, Version};

@@ -141,6 +141,22 @@ pub fn are_equal<O: Object>(one: &O, other: &O) -> bool {
     })
 }
 
+/// Returns an object with each stowed value as this release would stow it. `None` if that changes nothing.
+///
+/// # Errors
+/// If a stowed value cannot be read.
+#[cfg(feature = "derive")]
+pub fn renewed<O: Object>(object: &O) -> Result<Option<O>, DecodeError> {
+    with_buffer(|again| {
+        object::messagepack::purpose::renewing(|| object.encode(again))?;
+        let is_same = with_buffer(|bytes| {
+            object.encode(bytes);
+            bytes == again
+        });
+        (!is_same).then(|| decode(again)).transpose()
+    })
+}
+
 /// Returns a hash that changes with each edit. Exports contain it.
 pub fn fingerprint<O: Object>(object: &O) -> u64 {
     let hash = with_buffer(|bytes| {

@@ -59,6 +59,10 @@ fn describe<S: Schema>(
     let (version, digest) = (state.version(), state.digest());
     let bytes: Vec<_> = tables.iter().map(|table| (table.bytes)(state)).collect();
     let checked = Table::check(tables, state, |_, _| String::new());
+    let checked = match (checked, Table::check_stowed(tables, state)) {
+        (Err(first), Err(second)) => Err(format!("{first}\n{second}").into()),
+        (first, second) => first.and(second),
+    };
     drop(progress);
     writeln!(
         out,

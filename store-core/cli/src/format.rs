@@ -52,6 +52,7 @@ pub(crate) struct Line<'a> {
     pub(crate) table: Cow<'a, str>,
     pub(crate) object: Option<&'a RawValue>,
     /// In place of `object`, if JSON cannot represent it. Under that name, jq would fail on `.object.id`, and drop the line.
+    /// Beside `object`, if this release would stow one of its values differently.
     pub(crate) base64: Option<&'a RawValue>,
     /// The fingerprint of the exported object, in hexadecimal digits. With another one or none, the object counts as edited.
     pub(crate) hash: Option<&'a str>,

@@ -70,11 +70,18 @@ fn write_json<O: Object, F: Form<O>>(object: &O, line: usize, out: &mut Vec<u8>)
     out.extend(br#""object":"#);
     let (start, mut numbers) = (out.len(), Numbers::default());
     F::write(object, out, &mut numbers)?;
+    let renewed = offline::renewed(object)?;
+    let shown = renewed.as_ref().unwrap_or(object);
+    if !offline::are_equal(shown, &F::read(&out[start..])?) {
+        return Err("a value would change, such as a float that is not finite".into());
+    }
+    if renewed.is_some() {
+        // Another release has stowed a value, and JSON shows only what this one knows of it.
+        out.extend(br#","base64":"#);
+        Encoded::write(object, out, &mut Numbers::default())?;
+    }
     if out.len() - line + END_BYTES > VALUE_BYTES_MAX {
         return Err(format!("its line would exceed {} MiB", VALUE_BYTES_MAX >> 20).into());
-    }
-    if !offline::are_equal(object, &F::read(&out[start..])?) {
-        return Err("a value would change, such as a float that is not finite".into());
     }
     if numbers.has_large_integer {
         write!(out, r#","guard":{GUARD}"#)?;
@@ -83,7 +90,7 @@ fn write_json<O: Object, F: Form<O>>(object: &O, line: usize, out: &mut Vec<u8>)
         let mut retyped = Vec::new();
         numbers.retypes = true;
         F::write(object, &mut retyped, &mut numbers)?;
-        if !is_read_as::<O, F>(&retyped, object) {
+        if !is_read_as::<O, F>(&retyped, shown) {
             out.extend(br#","float_guard":1.0"#);
         }
     }
@@ -116,7 +123,8 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
     let mut object = match (line.object, line.base64) {
         (Some(given), None) => read_json::<O, F>(given.get().as_bytes())?,
         (None, Some(given)) => Encoded::read(given.get().as_bytes())?,
-        _ => return Err("a line needs either `object` or `base64`".into()),
+        (Some(shown), Some(stored)) => read_both::<O, F>(shown.get(), stored.get())?,
+        (None, None) => return Err("a line needs either `object` or `base64`".into()),
     };
     // The fingerprint needs the encoding.
     let mut stored = offline::stored::<S, O>(&object)?;
@@ -148,6 +156,21 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         fingerprint,
         edited: is_edited.then(|| offline::name(&object)),
     })
+}
+
+/// Returns the stored object, if the JSON still shows it.
+fn read_both<O: Object, F: Form<O>>(shown: &str, stored: &str) -> Result<O> {
+    let (shown, stored) = (
+        read_json::<O, F>(shown.as_bytes())?,
+        Encoded::read(stored.as_bytes())?,
+    );
+    let renewed = offline::renewed(&stored)?;
+    if offline::fingerprint(renewed.as_ref().unwrap_or(&stored)) != offline::fingerprint(&shown) {
+        return Err("`object` differs from `base64`; to keep your edit, remove `base64`, which loses the stowed fields that this \
+            program does not know"
+            .into());
+    }
+    Ok(stored)
 }
 
 fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {

@@ -26,6 +26,7 @@ pub(crate) struct Table<S: Schema> {
     pub(crate) export: Export<S>,
     pub(crate) import: fn(&Line<'_>, &Stamp) -> Result<Imported<S>>,
     flaws: Flaws<S>,
+    unreadable: Flaws<S>,
 }
 
 impl<S: Schema> Table<S> {
@@ -58,24 +59,16 @@ impl<S: Schema> Table<S> {
     pub(crate) fn check(
         tables: &[Self],
         state: &Snapshot<S>,
-        mut place: impl FnMut(usize, &[u8]) -> String,
+        place: impl FnMut(usize, &[u8]) -> String,
     ) -> Result {
-        let (mut count, mut listed) = (0, Vec::new());
-        for (ordinal, table) in tables.iter().enumerate() {
-            (table.flaws)(state, &mut |key, what| {
-                count += 1;
-                listed.extend((count <= LISTED_MAX).then(|| place(ordinal, key) + &what));
-            });
-        }
-        if count == 0 {
-            return Ok(());
-        }
-        listed.extend((count > LISTED_MAX).then(|| format!("and {} more", count - LISTED_MAX)));
-        Err(format!(
-            "duplicates and dangling references: {count}\n  {}",
-            listed.join("\n  ")
-        )
-        .into())
+        let finders = tables.iter().map(|table| table.flaws);
+        refuse("duplicates and dangling references", finders, state, place)
+    }
+
+    /// Fails with a list of the objects that have a stowed value which this release cannot read.
+    pub(crate) fn check_stowed(tables: &[Self], state: &Snapshot<S>) -> Result {
+        let finders = tables.iter().map(|table| table.unreadable);
+        refuse("unreadable values", finders, state, |_, _| String::new())
     }
 
     fn of<O: Object, F: Form<O>>() -> Self {
@@ -91,6 +84,36 @@ impl<S: Schema> Table<S> {
             export: export::<S, O, F>,
             import: lines::read::<S, O, F>,
             flaws: offline::flaws::<S, O>,
+            unreadable: unreadable::<S, O>,
+        }
+    }
+}
+
+/// Fails with a list of what the functions find, of which there is one for each table.
+fn refuse<S: Schema>(
+    heading: &str,
+    finders: impl Iterator<Item = Flaws<S>>,
+    state: &Snapshot<S>,
+    mut place: impl FnMut(usize, &[u8]) -> String,
+) -> Result {
+    let (mut count, mut listed) = (0, Vec::new());
+    for (ordinal, find) in finders.enumerate() {
+        find(state, &mut |key, what| {
+            count += 1;
+            listed.extend((count <= LISTED_MAX).then(|| place(ordinal, key) + &what));
+        });
+    }
+    if count == 0 {
+        return Ok(());
+    }
+    listed.extend((count > LISTED_MAX).then(|| format!("and {} more", count - LISTED_MAX)));
+    Err(format!("{heading}: {count}\n  {}", listed.join("\n  ")).into())
+}
+
+fn unreadable<S: Schema, O: Object>(state: &Snapshot<S>, report: &mut dyn FnMut(&[u8], String)) {
+    for object in offline::table::<S, O>(state).find(Query::all()) {
+        if let Err(error) = offline::renewed(&**object) {
+            report(&[], format!("{}: {error}", offline::name(&**object)));
         }
     }
 }

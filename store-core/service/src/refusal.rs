@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use store_core::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
+use store_core::{CreateError, DeleteError, RuleError, StowError, UpdateError, WriteError};
 
 use crate::failure::Failure;
 use crate::store_refusal::StoreRefusal;
@@ -110,5 +110,6 @@ failures!(
     UpdateError,
     DeleteError,
     WriteError,
-    RuleError
+    RuleError,
+    StowError
 );

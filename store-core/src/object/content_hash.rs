@@ -12,13 +12,14 @@ use serde::ser::{
 };
 
 use crate::object::fnv;
+use crate::object::messagepack::purpose;
 
 type Hashed<T = u128> = Result<T, Error>;
 
 /// Returns the hash of an object. `None` if serde cannot serialize it.
 #[cfg_attr(not(show_deprecated), doc(hidden))]
 pub fn content_hash(object: &impl Serialize) -> Option<u128> {
-    object.serialize(Hasher).ok()
+    purpose::storing(|| object.serialize(Hasher)).ok()
 }
 
 /// Hashes two values in order. Every bit of the result depends on all of theirs, so that sums of results do not cancel out.

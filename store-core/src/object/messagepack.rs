@@ -12,6 +12,9 @@
 //! Use a `BTreeMap` or `BTreeSet` where you would use a `HashMap` or `HashSet`, whose order differs between processes. Otherwise equal
 //! replicas store different bytes, and with a `HashSet` they also have different [digests](crate::Digest).
 
+pub(super) mod extension;
+mod flattened;
+pub(crate) mod purpose;
 pub mod readable;
 mod style;
 mod survival;
@@ -19,11 +22,11 @@ mod survival;
 use std::io;
 
 use proposer::DecodeError;
-use rmp_serde::encode::write_named;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::style::{Form, Style};
+pub(super) use self::survival::encode_sorted;
 pub use self::survival::{check_decoded, encode_message};
 use crate::object::Object;
 #[doc(hidden)]
@@ -71,6 +74,15 @@ pub fn encode_checked(
         out.len() - start,
         is_deep || !style.depends_on_form(),
     ))
+}
+
+/// Writes a value with the names of its fields. Every encoder of the store goes through here.
+#[inline]
+fn write_named(
+    out: &mut impl io::Write,
+    value: &impl Serialize,
+) -> Result<(), rmp_serde::encode::Error> {
+    purpose::storing(|| rmp_serde::encode::write_named(out, value))
 }
 
 /// Returns the size of an encoded value.

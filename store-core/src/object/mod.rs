@@ -25,6 +25,8 @@ pub(crate) mod reference;
 mod std_keys;
 #[cfg(feature = "derive")]
 mod stored_field;
+#[cfg(feature = "derive")]
+pub(crate) mod stowed;
 pub(crate) mod topic;
 
 use std::any::Any;
@@ -39,6 +41,9 @@ use crate::object::key::Key;
 use crate::object::measurement::Measurement;
 use crate::object::meta::Meta;
 use crate::object::reference::References;
+
+/// A value may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
+pub(crate) const ROUND_TRIP_CHANGES_MAX: usize = 4;
 
 /// Maximum capacity of one of the [`BUFFERS`].
 const BUFFER_BYTES_MAX: usize = 64 << 10;

@@ -16,13 +16,11 @@ use proposer::DecodeError;
 
 use crate::object::error::{RuleError, Unreadable};
 use crate::object::measurement::Measurement;
-use crate::object::{distance, kept, with_buffer};
+use crate::object::{ROUND_TRIP_CHANGES_MAX, distance, kept, with_buffer};
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};
 use crate::wait::panics::caught;
 
-/// An object may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
-const CHANGES_MAX: usize = 4;
 const RESTLESS: &str =
     "it changes each time that it is encoded and decoded, so the replicas would differ";
 const NOT_EXACT: &str = "remove `#[object(exact)]`, because the promise does not hold";
@@ -149,7 +147,7 @@ fn settle<S: Schema>(change: &mut Event<S>, measured: Measurement) -> Result<usi
     with_buffer(|bytes| {
         encode(change, bytes);
         with_buffer(|again| {
-            for round in 0..=CHANGES_MAX {
+            for round in 0..=ROUND_TRIP_CHANGES_MAX {
                 (kind.forget)(change.object());
                 *object_mut(change) = match decode(bytes, change) {
                     Ok(read) if round == 0 && measured.accepts_copies => read,

@@ -7,6 +7,7 @@
 //! [Three members]: raft::three_members
 //! [A job queue]: raft::job_queue
 //! [The example `jobs`]: crate#in-the-repository
+//! [Large objects]: store::guides::large_objects
 //! [Limits]: crate#in-the-repository
 //! [`mirror.js`]: crate#in-the-repository
 //! [`store-core`]: store_core

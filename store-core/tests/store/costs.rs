@@ -9,8 +9,8 @@ use proposer::testing::{Random, for_each_seed};
 use proposer::{Applied, Journal, JournalOptions, Loopback, Payload as _, Proposal};
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::{
-    Changes, Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Table, WriteError, WriteTx,
-    schema,
+    Changes, Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Table, WriteError,
+    WriteTx, schema,
 };
 
 use crate::awkward::{Job, Value};
@@ -91,6 +91,23 @@ struct Host {
     rack: u8,
 }
 
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Pod {
+    #[key]
+    id: u64,
+    meta: Meta,
+    spec: Stowed<Counted>,
+    #[serde(flatten)]
+    status: Status,
+}
+
+/// serde shows this value to a serializer of its own.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Status {
+    Running { report: Stowed<Counted> },
+}
+
+schema! { struct Pods { Pod } }
 schema! { struct Base { Job, Host, Plain, Exact } }
 schema! { struct Tables: Base { Readable } }
 
@@ -240,6 +257,47 @@ fn the_prepared_bytes_are_the_encoding_of_the_changes() {
             }
         },
     );
+}
+
+#[test]
+fn only_the_program_decodes_a_stowed_value() {
+    /// Other threads of a journal would not be counted, so this test drives the logs itself.
+    fn work(work: impl FnOnce()) -> (usize, usize) {
+        let decoded = DECODED.get();
+        (calls(work), DECODED.get() - decoded)
+    }
+    let mut spec = Stowed::default();
+    let made = work(|| spec = Stowed::new(&Counted("x".into())).unwrap());
+    assert_eq!((made, work(|| drop(spec.get()))), ((2, 1), (0, 1)));
+
+    let logs = [Manual::new(), Manual::new(), Manual::new()];
+    let [leader, follower, restored] = logs.clone().map(|log| Store::<Pods>::new(log).unwrap());
+    let status = Status::Running {
+        report: spec.clone(),
+    };
+    let (id, meta, mut saved) = (1, Meta::default(), Vec::new());
+    let pod = Pod {
+        id,
+        meta,
+        spec,
+        status,
+    };
+    let life = || {
+        leader.set_quota(Some(u64::MAX));
+        for _ in 0..2 {
+            let _pending = leader.submit(|tx| tx.upsert(pod.clone()));
+            let (mut proposal, mut bytes) = (logs[0].proposals().remove(0), Vec::new());
+            logs[0].commit(1);
+            proposal.payload.encode(&mut bytes);
+            proposal.payload = Changes::decode(&bytes).unwrap();
+            assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
+        }
+        follower.pack_history(follower.view().version());
+        follower.save(&mut saved).unwrap();
+        logs[2].replica().restore(&mut saved.as_slice()).unwrap();
+        assert_eq!(leader.view().digest(), restored.view().digest());
+    };
+    assert_eq!(work(life), (0, 0));
 }
 
 /// The first object of a table is always decoded.

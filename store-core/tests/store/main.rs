@@ -55,6 +55,7 @@ mod simulation;
 mod stale_state;
 mod starts;
 mod stored_formats;
+mod stowed;
 mod support;
 mod swarmkit_watches;
 mod tasks;

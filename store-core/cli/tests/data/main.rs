@@ -7,5 +7,6 @@ mod fields;
 mod import;
 mod round_trip;
 mod sources;
+mod stowed;
 mod support;
 mod time_zones;

@@ -8,6 +8,7 @@ use serde::ser::{
     SerializeTuple, SerializeTupleStruct, SerializeTupleVariant, Serializer,
 };
 
+use super::flattened;
 use crate::object::nesting::DEPTH_MAX;
 
 /// Maximum number of levels in a shallow style. `serde_json` reads no more. A style takes more stack than the plain encoder, so a deeper
@@ -27,12 +28,20 @@ pub(super) enum Form {
     Compared,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Order {
+    Given,
+    Sorted,
+    WhollySorted,
+}
+
 /// How to encode a value.
 pub(super) struct Style {
     form: Form,
     /// Whether it refuses a value with more than [`LEVELS_MAX`] levels.
     is_shallow: bool,
-    is_sorted: bool,
+    order: Order,
+    has_marked: Cell<bool>,
     depends_on_form: Cell<bool>,
 }
 
@@ -71,7 +80,8 @@ impl Style {
         Self {
             form,
             is_shallow: true,
-            is_sorted: false,
+            order: Order::Given,
+            has_marked: Cell::new(false),
             depends_on_form: Cell::new(false),
         }
     }
@@ -79,9 +89,21 @@ impl Style {
     /// Also sorts the entries of each `HashMap` and `HashSet`.
     pub(super) fn sorted(form: Form) -> Self {
         Self {
-            is_sorted: true,
+            order: Order::Sorted,
             ..Self::new(form)
         }
+    }
+
+    /// Also marks the structs with flattened fields, for [`flattened::sorted`].
+    pub(super) fn wholly_sorted(form: Form) -> Self {
+        Self {
+            order: Order::WhollySorted,
+            ..Self::new(form)
+        }
+    }
+
+    pub(super) fn has_marked(&self) -> bool {
+        self.has_marked.get()
     }
 
     pub(super) const fn of<'a, T: ?Sized>(&'a self, value: &'a T) -> Styled<'a, T> {
@@ -108,7 +130,7 @@ impl Style {
     ///
     /// A collection with another name keeps its order. A retry of its command may then be refused, but is never applied twice.
     fn sorts<C>(&self) -> bool {
-        self.is_sorted && is_hashed(type_name::<C>())
+        self.order != Order::Given && is_hashed(type_name::<C>())
     }
 
     /// Returns the positions of items, in the order of their encodings.
@@ -190,9 +212,20 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
         serialize_tuple(len: usize) -> SerializeTuple
         serialize_tuple_struct(name: &'static str, len: usize) -> SerializeTupleStruct
         serialize_tuple_variant(name: &'static str, index: u32, variant: &'static str, len: usize) -> SerializeTupleVariant
-        serialize_map(len: Option<usize>) -> SerializeMap
         serialize_struct(name: &'static str, len: usize) -> SerializeStruct
         serialize_struct_variant(name: &'static str, index: u32, variant: &'static str, len: usize) -> SerializeStructVariant
+    }
+
+    type SerializeMap = Adapter<'a, S::SerializeMap>;
+
+    #[inline]
+    fn serialize_map(self, len: Option<usize>) -> Result<Self::SerializeMap, S::Error> {
+        let (mut inner, place) = (self.inner.serialize_map(len)?, self.place.within());
+        if len.is_none() && place.style.order == Order::WhollySorted {
+            place.style.has_marked.set(true);
+            inner.serialize_entry(&flattened::MARK, &())?;
+        }
+        Ok(Adapter { inner, place })
     }
 
     fn is_human_readable(&self) -> bool {

@@ -4,12 +4,11 @@
 //! Values need not implement `PartialEq`, so they are compared by a third encoding, which shows all that JSON shows.
 //! A value that is too deep for `serde_json` is not compared.
 
-use rmp_serde::encode::write_named;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::style::{Form, Style};
-use super::{check, decode, measure};
+use super::{decode, deep_bytes, flattened, measure, write_named};
 use crate::object::error::RuleError;
 use crate::object::nesting::{READABLE, with_stack_for};
 use crate::object::{distance, with_buffer};
@@ -42,19 +41,35 @@ pub fn check_decoded<T: Serialize + DeserializeOwned + Send>(
 /// are sorted, except where serde hides the collection, as within some flattened fields.
 ///
 /// # Errors
-/// Like [`check`].
+/// Like [`check`](super::check).
 pub fn encode_message<T: Serialize + DeserializeOwned + Send>(
     value: &T,
 ) -> Result<Vec<u8>, RuleError> {
-    check(value)?;
-    let (compact, mut bytes) = (Style::sorted(Form::Compact), Vec::new());
-    if write(value, &compact, &mut bytes).is_err() {
-        // It is too deep to be sorted or compared.
-        return rmp_serde::to_vec_named(value).map_err(RuleError::new);
+    encode_in(value, Style::sorted)
+}
+
+/// Like [`encode_message`], but also sorts flattened fields.
+pub(in crate::object) fn encode_sorted<T: Serialize + DeserializeOwned + Send>(
+    value: &T,
+) -> Result<Vec<u8>, RuleError> {
+    encode_in(value, Style::wholly_sorted)
+}
+
+fn encode_in<T: Serialize + DeserializeOwned + Send>(
+    value: &T,
+    style_of: fn(Form) -> Style,
+) -> Result<Vec<u8>, RuleError> {
+    let (mut style, mut bytes) = (style_of(Form::Compact), Vec::new());
+    if write(value, &style, &mut bytes).is_err() {
+        // It is too deep to be sorted or compared, or cannot be encoded at all.
+        return deep_bytes(value);
     }
-    if compact.depends_on_form() && needs_readable(value) {
-        bytes = vec![READABLE];
-        write(value, &Style::sorted(Form::Readable), &mut bytes)?;
+    if style.depends_on_form() && needs_readable(value) {
+        (style, bytes) = (style_of(Form::Readable), vec![READABLE]);
+        write(value, &style, &mut bytes)?;
+    }
+    if style.has_marked() {
+        return Ok(flattened::sorted(&bytes));
     }
     Ok(bytes)
 }

@@ -1,0 +1,122 @@
+//! People see the value in a stowed field, and an export loses nothing of it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use proposer::Loopback;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use store_core::{Meta, Object, Read as _, Store, Stowed, schema};
+
+use crate::support::*;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Spec {
+    image: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Pod {
+    #[key]
+    id: u64,
+    meta: Meta,
+    spec: Stowed<Spec>,
+}
+
+/// Stands for any other release.
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+#[object(table = "pod")]
+struct LoosePod {
+    #[key]
+    id: u64,
+    meta: Meta,
+    spec: Stowed<Value>,
+}
+
+schema! { struct Pods { Pod } }
+schema! { struct Loose { LoosePod } }
+
+/// Saves pods with these specs as the backup `saved`.
+fn save(specs: &[Value]) -> Site {
+    let (site, store) = (Site::new(), Store::<Loose>::new(Loopback::new()).unwrap());
+    for (id, spec) in (0..).zip(specs) {
+        let (meta, spec) = (Meta::default(), Stowed::new(spec).unwrap());
+        let pod = LoosePod { id, meta, spec };
+        store.update(|tx| tx.create(pod.clone())).unwrap();
+    }
+    site.export(&store).unwrap();
+    site
+}
+
+#[test]
+fn an_export_shows_the_value_and_imports_with_the_same_digest_whoever_has_stowed_it() {
+    let site = save(&[
+        json!({"image": "saw"}),
+        json!({"image": "axe", "user": "ant"}),
+        json!({"user": "bee"}),
+    ]);
+    let export = site.run::<Pods>("export saved").unwrap();
+    assert_has(&export, r#""spec":{"image":"saw"}},"hash""#);
+    assert_has(&export, r#""spec":{"image":"axe"}},"base64":""#);
+    assert_has(&export, r#"{"table":"pod","base64":""#);
+    site.import::<Pods>(&export).unwrap();
+    let digest = |backup| site.restored::<Loose>(backup).view().digest();
+    assert_eq!(digest("new.backup"), digest("saved"));
+
+    site.import::<Pods>(export.replace("saw", "was")).unwrap();
+    let view = site.restored::<Pods>("new.backup").view();
+    assert_eq!(
+        view.get::<Pod>(&0).unwrap().spec.get().unwrap().image,
+        "was"
+    );
+
+    let error = site.import::<Pods>(export.replace("axe", "xea"));
+    assert_has(&error.unwrap_err(), "to keep your edit, remove `base64`");
+    let error = site.import::<Pods>(export.replace(r#""saw""#, r#""saw","size":1"#));
+    assert_has(&error.unwrap_err(), "does not store the field `spec.size`");
+}
+
+#[test]
+fn check_lists_the_values_that_this_release_cannot_read() {
+    let site = save(&[json!({"image": "saw", "user": "ant"}), json!({})]);
+    site.run::<Loose>("check saved").unwrap();
+    let error = site.run::<Pods>("check saved").unwrap_err();
+    assert_has(
+        &error,
+        "unreadable values: 1\n  pod 1: a stowed value is no",
+    );
+    assert_has(&error, "missing field `image`");
+}
+
+#[test]
+fn each_kind_of_value_has_its_own_json() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    enum Probe {
+        Off,
+        Port(u16),
+    }
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Newtype(Option<Probe>);
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Tagged {
+        Named { spec: Stowed<Spec> },
+    }
+    fn check<T: Serialize + DeserializeOwned + Send + fmt::Debug>(value: &T) {
+        let (stowed, text) = (Stowed::new(value).unwrap(), json!(value).to_string());
+        assert_eq!(json!(stowed).to_string(), text);
+        assert_eq!(serde_json::from_str::<Stowed<T>>(&text).unwrap(), stowed);
+    }
+    check(&());
+    check(&(true, 'c', -1, 1.5));
+    check(&u64::MAX);
+    check(&BTreeMap::from([(1, "one".to_owned())]));
+    check(&serde_bytes::ByteBuf::from([1, 2]));
+    for probe in [None, Some(Probe::Off), Some(Probe::Port(80))] {
+        check(&probe);
+        check(&Newtype(probe));
+    }
+    let spec = Stowed::new(&Spec { image: "x".into() }).unwrap();
+    check(&Tagged::Named { spec });
+}

@@ -1,0 +1,174 @@
+//! A field that stays encoded in memory.
+
+mod forms;
+
+use std::any::type_name;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use proposer::DecodeError;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::object::error::WriteError;
+use crate::object::messagepack::{decode, encode_sorted, with_stack_for};
+use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
+
+/// A field that holds a `T` as its encoding, which takes a fraction of the memory of a large struct.
+///
+/// The store only copies and hashes the bytes, and a clone shares them. Your program makes, reads and modifies the value explicitly. JSON
+/// and `Debug` show the `T`. [Large objects](crate::guides::large_objects) says when to use it, and what it cannot do.
+///
+/// ```
+/// # use store_core::Stowed;
+/// let mut arguments = Stowed::new(&vec!["--quiet".to_owned()])?;
+/// arguments.modify(|list| list.push("--fast".into()))?;
+/// assert_eq!(arguments.get()?, ["--quiet", "--fast"]);
+/// # Ok::<_, store_core::StowError>(())
+/// ```
+///
+/// Two values are equal if their bytes are. So a value differs from the same `T` that a release with other fields has stowed.
+pub struct Stowed<T> {
+    bytes: Arc<[u8]>,
+    of: PhantomData<fn() -> T>,
+}
+
+/// Why a [`Stowed`] value cannot be made or read.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StowError {
+    /// The value does not survive its encoding.
+    #[error("a value of type `{of}` cannot be stowed: {cause}")]
+    #[non_exhaustive]
+    Unwritable {
+        /// The name of the type.
+        of: &'static str,
+        /// The reason.
+        cause: DecodeError,
+    },
+    /// The bytes are not a value of this type, usually because another release has written them.
+    #[error(
+        "a stowed value is no `{of}`: {cause}; its bytes are intact, so use a release that can read them, or replace the value"
+    )]
+    #[non_exhaustive]
+    Unreadable {
+        /// The name of the type.
+        of: &'static str,
+        /// The error of the decoder.
+        cause: DecodeError,
+    },
+}
+
+impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
+    /// Encodes a value, and checks that it can be read back. This needs no transaction, so do it before yours if you can.
+    ///
+    /// The value changes as [in a table](crate::messagepack): for example, a skipped field gets its default. The entries of a `HashMap`, of
+    /// a `HashSet` and of a flattened map are sorted.
+    ///
+    /// # Errors
+    /// If it cannot be encoded or decoded, has more than 1 023 levels, or changes with every round trip.
+    pub fn new(value: &T) -> Result<Self, StowError> {
+        let of = type_name::<T>();
+        let bytes = settled(value).map_err(|cause| StowError::Unwritable { of, cause })?;
+        Ok(Self::of(bytes.into()))
+    }
+
+    /// Decodes the value. Nothing is cached, so keep the result if you need it twice.
+    ///
+    /// # Errors
+    /// If another release has written a value that is no `T` in this one.
+    pub fn get(&self) -> Result<T, StowError> {
+        let of = type_name::<T>();
+        read(&self.bytes).map_err(|cause| StowError::Unreadable { of, cause })
+    }
+
+    /// Decodes the value, changes it, and stows it again. Returns the result of `change`. Fields that `T` does not know are lost.
+    ///
+    /// # Errors
+    /// Like [`Stowed::get`] and [`Stowed::new`]. The value is then unchanged.
+    pub fn modify<R>(&mut self, change: impl FnOnce(&mut T) -> R) -> Result<R, StowError> {
+        let mut value = self.get()?;
+        let result = change(&mut value);
+        *self = Self::new(&value)?;
+        Ok(result)
+    }
+}
+
+impl<T> Stowed<T> {
+    /// Returns the size of the encoded value in bytes.
+    #[must_use]
+    pub fn encoded_len(&self) -> usize {
+        self.bytes.len()
+    }
+
+    const fn of(bytes: Arc<[u8]>) -> Self {
+        Self {
+            bytes,
+            of: PhantomData,
+        }
+    }
+}
+
+fn read<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, DecodeError> {
+    with_stack_for(bytes, || decode(bytes))
+}
+
+/// Encodes and decodes a value until it no longer changes.
+fn settled<T: Serialize + DeserializeOwned + Send>(value: &T) -> Result<Vec<u8>, DecodeError> {
+    let mut bytes = encode_sorted(value)?;
+    for _ in 0..=ROUND_TRIP_CHANGES_MAX {
+        let copy: T =
+            read(&bytes).map_err(|error| format!("its encoding cannot be decoded: {error}"))?;
+        let again = encode_sorted(&copy)?;
+        // A collection that cannot be sorted may never come back in the same order.
+        if distance(&bytes, &again) == 0 {
+            return Ok(again);
+        }
+        bytes = again;
+    }
+    Err("it changes each time that it is encoded and decoded".into())
+}
+
+impl<T> Clone for Stowed<T> {
+    fn clone(&self) -> Self {
+        Self::of(Arc::clone(&self.bytes))
+    }
+}
+
+impl<T> PartialEq for Stowed<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
+    }
+}
+
+impl<T> Eq for Stowed<T> {}
+
+impl<T> Hash for Stowed<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.bytes.hash(state);
+    }
+}
+
+/// Panics if the default value of `T` cannot be stowed.
+impl<T: Default + Serialize + DeserializeOwned + Send> Default for Stowed<T> {
+    fn default() -> Self {
+        Self::new(&T::default()).unwrap_or_else(|error| panic!("{error}"))
+    }
+}
+
+impl<T: fmt::Debug + DeserializeOwned + Send> fmt::Debug for Stowed<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match read::<T>(&self.bytes) {
+            Ok(value) => value.fmt(f),
+            Err(error) => write!(f, "<{} unreadable bytes: {error}>", self.bytes.len()),
+        }
+    }
+}
+
+impl From<StowError> for WriteError {
+    fn from(error: StowError) -> Self {
+        Self::Other(error.into())
+    }
+}

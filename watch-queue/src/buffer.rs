@@ -29,6 +29,8 @@ pub(crate) struct Buffer<E: Topics> {
     lag: Lag<E>,
     capacity: usize,
     after: Position,
+    /// While batches are buffered: the reader has received everything up to here.
+    received: Position,
     missed: u64,
     /// Why the subscription ended. Buffered batches can still be received.
     end: Option<RecvError>,
@@ -61,6 +63,7 @@ impl<E: Topics> Buffer<E> {
             lag,
             capacity,
             after,
+            received: after,
             missed: 0,
             end: None,
             waker: None,
@@ -84,6 +87,9 @@ impl<E: Topics> Buffer<E> {
         // Drop an unread bookmark: this batch carries a later position. So bookmarks neither pile up nor cause lag.
         if std::mem::take(&mut self.ends_with_bookmark) {
             self.batches.pop_back();
+        }
+        if self.batches.is_empty() {
+            self.received = last;
         }
         let is_bookmark = batch.is_empty() && audience == Audience::Matching;
         if self.batches.len() >= self.capacity {
@@ -127,6 +133,7 @@ impl<E: Topics> Buffer<E> {
         let Some(batch) = self.batches.pop_front() else {
             return Err(self.end.map_or(TryRecvError::Empty, TryRecvError::Ended));
         };
+        self.received = batch.at;
         if self.batches.is_empty() {
             self.shrink();
         } else {
@@ -138,6 +145,25 @@ impl<E: Topics> Buffer<E> {
     /// Removes and returns all batches, for a subscriber that is being dropped.
     pub(crate) fn clear(&mut self) -> VecDeque<Batch<E>> {
         std::mem::take(&mut self.batches)
+    }
+
+    /// Returns the positions of the batches that have events.
+    pub(crate) fn unread(&self) -> impl Iterator<Item = Position> {
+        let batches = self.batches.iter().filter(|batch| !batch.is_empty());
+        batches.map(|batch| batch.at)
+    }
+
+    /// If events at or below `position` are buffered, drops all batches, and returns why the subscription has ended.
+    pub(crate) fn shed_through(
+        &mut self,
+        position: Position,
+        discarded: &mut Vec<Batch<E>>,
+    ) -> Option<RecvError> {
+        self.unread().next().filter(|oldest| *oldest <= position)?;
+        discarded.extend(self.clear());
+        let resume_from = self.received.max(self.after);
+        // An earlier reason has promised the dropped batches.
+        Some(*self.end.insert(RecvError::Lagged { resume_from }))
     }
 
     /// Ends the subscription, unless it has already ended, and returns the task to wake. Buffered batches can still be

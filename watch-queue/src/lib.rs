@@ -11,6 +11,8 @@
 //! [`Queue::deliver_to_all`]: Queue::deliver_to_all
 //! [`Queue::deliver`]: Queue::deliver
 //! [`Queue::misses`]: Queue::misses
+//! [`Queue::shed_through`]: Queue::shed_through
+//! [`Queue::visit_sheddable`]: Queue::visit_sheddable
 //! [`Queue`]: Queue
 //! [`RecvError::Closed`]: RecvError::Closed
 //! [`RecvError::Lagged`]: RecvError::Lagged

@@ -92,6 +92,7 @@ pub struct Options<E: Topics> {
     pub(crate) predicate: Option<Predicate<E>>,
     pub(crate) bookmarks: Option<BookmarkInterval>,
     pub(crate) after: Position,
+    pub(crate) is_sheddable: bool,
 }
 
 impl<E: Topics> Options<E> {
@@ -113,6 +114,7 @@ impl<E: Topics> Options<E> {
             predicate: None,
             bookmarks: None,
             after: Position::START,
+            is_sheddable: false,
         }
     }
 
@@ -162,6 +164,13 @@ impl<E: Topics> Options<E> {
         self.after = position;
         self
     }
+
+    /// Allows [`Queue::shed_through`](crate::Queue::shed_through) to end the subscription, and to empty its buffer.
+    #[must_use]
+    pub fn sheddable(mut self) -> Self {
+        self.is_sheddable = true;
+        self
+    }
 }
 
 impl<E: Topics> Default for Options<E> {
@@ -178,6 +187,7 @@ impl<E: Topics> Clone for Options<E> {
             predicate: self.predicate.clone(),
             bookmarks: self.bookmarks,
             after: self.after,
+            is_sheddable: self.is_sheddable,
         }
     }
 }
@@ -190,6 +200,7 @@ impl<E: Topics> fmt::Debug for Options<E> {
             .field("predicate", &self.predicate.is_some())
             .field("bookmarks", &self.bookmarks)
             .field("after", &self.after)
+            .field("is_sheddable", &self.is_sheddable)
             .finish()
     }
 }

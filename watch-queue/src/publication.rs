@@ -129,7 +129,21 @@ impl<E: Topics> Publication<E> {
             registry.misses.fetch_add(misses, Ordering::Relaxed);
         }
         for subscription in &self.ended {
-            registry.remove(subscription);
+            registry.remove_ended(subscription);
+        }
+    }
+
+    /// Does the work of [`Queue::shed_through`](crate::Queue::shed_through), instead of a delivery.
+    pub(crate) fn shed_through(&mut self, registry: &Registry<E>, position: Position) {
+        // Kept until the end, because a reader may drop its subscription meanwhile.
+        self.ended = registry.sheddable();
+        let Deferred { tasks, batches, .. } = &mut self.deferred;
+        for subscription in &self.ended {
+            if let Some(reason) = subscription.with_buffer(|it| it.shed_through(position, batches))
+            {
+                tasks.extend(subscription.end(reason));
+                registry.remove(subscription);
+            }
         }
     }
 

@@ -208,6 +208,31 @@ impl<E: Topics> Queue<E> {
         Subscriber::new(Arc::clone(&self.registry), subscription)
     }
 
+    /// Visits the position of each unread batch with events, in every [sheddable](Options::sheddable) subscription, even an ended one.
+    ///
+    /// With [`Queue::shed_through`], a publisher that knows the sizes of its publications can limit the memory of all buffers together.
+    /// `visit` runs while a buffer is locked, so it must not use the queue.
+    ///
+    /// # Complexity
+    /// Proportional to the topics and the unread batches of all subscribers.
+    pub fn visit_sheddable(&self, mut visit: impl FnMut(Position)) {
+        for subscription in self.registry.sheddable() {
+            subscription.with_buffer(|buffer| buffer.unread().for_each(&mut visit));
+        }
+    }
+
+    /// Empties the buffer of each [sheddable](Options::sheddable) subscription that has not received its events at or below `position`.
+    /// It ends with [`RecvError::Lagged`](crate::RecvError::Lagged), which says where to resume.
+    ///
+    /// # Complexity
+    /// Proportional to the topics of all subscribers.
+    pub fn shed_through(&self, position: Position) -> DeferredWakeups<E> {
+        let mut deferred = DeferredWakeups::of(Arc::default());
+        let publication = deferred.publication(Audience::All);
+        publication.shed_through(&self.registry, position);
+        deferred
+    }
+
     /// Returns the position of the last publication that has reached the buffers of all its subscribers.
     #[must_use]
     pub fn position(&self) -> Position {

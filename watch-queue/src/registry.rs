@@ -9,7 +9,7 @@
 //! counter makes both atomic: a subscription takes part only in publications that were counted after it had entered all
 //! its keys.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use crate::deferred::Deferred;
 use crate::key_index::{self, Dimension};
@@ -40,6 +40,8 @@ pub(crate) struct Registry<E: Topics> {
     completed: AtomicU64,
     /// Visits of subscribers that delivered nothing. Only a statistic, so loom need not explore it.
     pub(crate) misses: std::sync::atomic::AtomicU64,
+    /// Sheddable subscriptions that a publication has ended. Their buffers stay until their readers come.
+    ended: Mutex<Vec<Weak<Subscription<E>>>>,
     closed: AtomicBool,
 }
 
@@ -64,6 +66,7 @@ impl<E: Topics> Registry<E> {
             publications: Mutex::new(0),
             completed: AtomicU64::new(0),
             misses: 0.into(),
+            ended: Mutex::new(Vec::new()),
             closed: AtomicBool::new(false),
         }
     }
@@ -124,6 +127,29 @@ impl<E: Topics> Registry<E> {
         for count in self.counters_of(subscription) {
             count.fetch_sub(1, Ordering::Relaxed);
         }
+    }
+
+    /// Removes a subscription that a publication has ended.
+    pub(crate) fn remove_ended(&self, subscription: &Arc<Subscription<E>>) {
+        if subscription.is_sheddable {
+            let mut ended = lock(&self.ended);
+            if ended.len() == ended.capacity() {
+                ended.retain(|other| other.strong_count() > 0);
+            }
+            ended.push(Arc::downgrade(subscription));
+        }
+        self.remove(subscription);
+    }
+
+    /// Returns each sheddable subscription that may have a buffer, once.
+    pub(crate) fn sheddable(&self) -> Vec<Arc<Subscription<E>>> {
+        let mut all = Vec::new();
+        self.visit_all(|it| all.extend(it.is_sheddable.then(|| Arc::clone(it))));
+        // Last, because a subscription enters this list before it leaves the map.
+        all.extend(lock(&self.ended).iter().filter_map(Weak::upgrade));
+        all.sort_unstable_by_key(Arc::as_ptr);
+        all.dedup_by_key(|it| Arc::as_ptr(it));
+        all
     }
 
     /// Updates a list while it is locked.

@@ -26,6 +26,7 @@ pub(crate) struct Subscription<E: Topics> {
     /// Whether a publisher can deliver to it without running user code and without waiting: no predicate, and a lag
     /// policy that never blocks.
     pub(crate) has_fast_path: bool,
+    pub(crate) is_sheddable: bool,
     /// Whether it is still in the registry.
     member: AtomicBool,
     /// It takes part in publications with a greater number. Written once, while the registry's publication counter is
@@ -110,6 +111,7 @@ impl<E: Topics> Subscription<E> {
             bookmarks,
             predicate: options.predicate,
             has_fast_path,
+            is_sheddable: options.is_sheddable,
             member: AtomicBool::new(true),
             joined: AtomicU64::new(NOT_JOINED),
             publication: AtomicU64::new(0),

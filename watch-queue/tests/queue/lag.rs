@@ -239,3 +239,36 @@ fn closing_and_draining_releases_a_waiting_publisher() {
 fn skipping_buffered_publications_releases_a_waiting_publisher() {
     releases_the_publisher(|_, mut full| full.skip_through(Position::new(2)));
 }
+
+#[test]
+fn shedding_empties_the_buffers_that_are_behind_and_reports_where_to_resume() {
+    let queue = Queue::new();
+    let sheddable =
+        |topics: &[u32], room| queue.subscribe(topics.to_vec(), capacity(room).sheddable());
+    publish(&queue, 5, [event("other", [2])]);
+    let (untouched, started, ended) = (
+        sheddable(&[1, 3], 9),
+        sheddable(&[1], 9),
+        sheddable(&[1], 1),
+    );
+    let (later, exempt) = (sheddable(&[2], 9), queue.subscribe([1], capacity(9)));
+    publish(&queue, 10, [event("a", [1])]);
+    publish(&queue, 20, [event("b", [1])]);
+    publish(&queue, 30, [event("c", [2])]);
+    assert_recv!(started, 10, ["a"]);
+    let unread = || {
+        let mut all = Vec::new();
+        queue.visit_sheddable(|at| all.push(at.get()));
+        all.sort_unstable();
+        all
+    };
+    assert_eq!(unread(), [10, 10, 20, 20, 30]);
+
+    drop(queue.shed_through(Position::new(20)));
+    assert_eq!((unread(), queue.subscribers()), (vec![30], 2));
+    assert_lagged!(untouched, 5);
+    assert_lagged!(started, 10);
+    assert_lagged!(ended, 5);
+    assert_recv!(later, 30, ["c"]);
+    assert_recv!(exempt, 10, ["a"]);
+}

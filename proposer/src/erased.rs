@@ -37,6 +37,9 @@ pub trait Methods: Any + Send + Sync {
     /// [`Payload::exempt_len`], but at most the encoded size.
     fn exempt_len(&self) -> usize;
 
+    /// [`Payload::kept_len`].
+    fn kept_len(&self) -> usize;
+
     /// [`Payload::shortened`].
     fn shortened(&self) -> Option<AnyPayload>;
 }
@@ -135,6 +138,10 @@ impl<T: Payload> Methods for Typed<T> {
 
     fn exempt_len(&self) -> usize {
         self.0.exempt_len().min(self.0.encoded_len())
+    }
+
+    fn kept_len(&self) -> usize {
+        self.0.kept_len()
     }
 
     fn shortened(&self) -> Option<AnyPayload> {

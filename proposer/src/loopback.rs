@@ -192,7 +192,7 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
             epoch,
             payload: payload.clone(),
         };
-        _evicted = lock(&self.history).push(change, size);
+        _evicted = lock(&self.history).push(change, payload.kept_len());
         let call = self.caller.call();
         let applied = catch_unwind(AssertUnwindSafe(|| replica.apply(proposal)));
         drop(call);

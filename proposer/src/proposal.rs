@@ -88,6 +88,13 @@ pub trait Payload: Clone + Send + Sync + Sized + 'static {
         0
     }
 
+    /// Returns the encoded size of the data that a clone of the payload keeps alive. A log counts it for its history in memory.
+    ///
+    /// A store's transaction also keeps the objects that it has replaced, which may be much larger than the new ones.
+    fn kept_len(&self) -> usize {
+        self.encoded_len()
+    }
+
     /// Has no effect: no log calls it.
     #[cfg_attr(not(show_deprecated), doc(hidden))]
     #[deprecated(since = "0.2.5", note = "remove the call or the implementation")]

@@ -92,6 +92,7 @@ fn apply(shared: &JournalState, replica: &Replica, mut group: Group) -> Result<(
             epoch,
             payload: proposal.payload.clone(),
         };
+        let size = size.max(proposal.payload.kept_len());
         drop(evicted.replace(shared.history.push(change, size)));
         Some(proposal)
     });

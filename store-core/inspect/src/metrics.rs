@@ -38,6 +38,10 @@ const QUOTA: &[Metric<u64>] = &[
     ("store_quota_bytes", Gauge, "The quota for the size of the state.", |bytes| *bytes),
 ];
 #[rustfmt::skip]
+const UNREAD: &[Metric<usize>] = &[
+    ("store_unread_bytes", Gauge, "Size of the transactions that watchers have not read.", |bytes| *bytes as u64),
+];
+#[rustfmt::skip]
 const WEDGED: &[Metric<bool>] = &[
     ("store_wedged", Gauge, "Whether a transaction blocks all others.", |is_wedged| (*is_wedged).into()),
 ];
@@ -157,6 +161,8 @@ impl<S: Schema> Collector for Metrics<S> {
         encode(&mut out, STORE, [(None, stats)])?;
         encode(&mut out, SIZE, stats.state_bytes.map(|bytes| (None, bytes)))?;
         encode(&mut out, QUOTA, stats.quota.map(|bytes| (None, bytes)))?;
+        let unread = self.store.unread_bytes();
+        encode(&mut out, UNREAD, unread.map(|bytes| (None, bytes)))?;
         encode(&mut out, WEDGED, [(None, self.store.is_wedged())])?;
         let view = self.store.view();
         encode(&mut out, STATE, [(None, view.has_state())])?;

@@ -249,6 +249,7 @@ async fn statistics_cover_the_size_and_the_quota() {
     for expected in [
         &format!("store_state_bytes {size}"),
         "store_quota_bytes 5000",
+        "store_unread_bytes 0",
     ] {
         assert!(metrics.lines().any(|line| line == expected), "{metrics}");
     }

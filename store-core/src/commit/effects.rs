@@ -12,6 +12,7 @@ use watch_queue::{DeferredWakeups, Queue};
 use crate::commit::retired::{Replaced, SmallList};
 use crate::commit::standing::Standing;
 use crate::schema::Schema;
+use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::view::snapshot::Root;
 use crate::wait::panics::catch;
@@ -39,10 +40,24 @@ pub(crate) struct Effects<S: Schema> {
 }
 
 /// A new committed version, and the events that lead to it.
-pub(crate) enum News<S: Schema> {
-    Transaction(Version, Arc<[Event<S>]>),
-    /// The difference to an installed state. It may hide changes that match a watch, so all watchers must hear of it.
-    Installed(Version, Arc<[Event<S>]>),
+pub(crate) struct News<S: Schema> {
+    pub(crate) version: Version,
+    pub(crate) events: Arc<[Event<S>]>,
+    /// The size of their old and new objects, if the store counts its size.
+    pub(crate) bytes: usize,
+    /// Whether they are the difference to an installed state. It may hide changes that match a watch, so all watchers must hear of it.
+    pub(crate) is_installed: bool,
+}
+
+impl<S: Schema> News<S> {
+    pub(crate) fn of(version: Version, transaction: &Changes<S>) -> Self {
+        Self {
+            version,
+            events: transaction.shared(),
+            bytes: transaction.objects_len(),
+            is_installed: false,
+        }
+    }
 }
 
 impl<S: Schema> Effects<S> {

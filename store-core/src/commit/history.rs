@@ -30,6 +30,8 @@ const CHANGES_MAX: usize = 1 << 16;
 pub(crate) enum After<S: Schema> {
     /// All of them, up to the newest.
     All(Vec<Past<S>>),
+    /// The first ones, because all would be too large.
+    Part(Vec<Past<S>>),
     /// The first ones, which are packed.
     First(Vec<(Position, Packed)>),
 }
@@ -114,16 +116,16 @@ impl<S: Schema> History<S> {
             self.epochs.begin(version, epoch);
         }
         self.changes += changes.len();
-        self.bytes += changes.encoded_len();
+        self.bytes += changes.kept_len();
         self.entries.push_back((version, changes));
         while self.is_too_long() {
             if let Some((version, packed)) = self.packed.pop_front() {
                 self.changes -= packed.changes;
-                self.bytes -= packed.encoded_len;
+                self.bytes -= packed.kept_len;
                 self.start = version;
             } else if let Some((version, changes)) = self.entries.pop_front() {
                 self.changes -= changes.len();
-                self.bytes -= changes.encoded_len();
+                self.bytes -= changes.kept_len();
                 self.start = version;
                 match &mut self.evicted {
                     Some(evicted) => evicted.push(changes),
@@ -135,6 +137,15 @@ impl<S: Schema> History<S> {
         }
         if !forgotten.is_empty() {
             read_ahead::of_queue(&self.entries, |(_, changes)| changes, objects_to_drop);
+        }
+    }
+
+    /// Measures the transactions that were committed before the size of the state was counted. The next one evicts those that do not fit.
+    pub(crate) fn measure(&mut self) {
+        for (_, changes) in &mut self.entries {
+            self.bytes -= changes.kept_len();
+            changes.measure_removed();
+            self.bytes += changes.kept_len();
         }
     }
 
@@ -167,8 +178,12 @@ impl<S: Schema> History<S> {
         }
     }
 
-    /// Returns the transactions after a position.
-    pub(crate) fn after(&self, position: Position) -> Result<After<S>, HistoryError> {
+    /// Returns the transactions after a position. Stops at the one that reaches `bytes_max`.
+    pub(crate) fn after(
+        &self,
+        position: Position,
+        bytes_max: usize,
+    ) -> Result<After<S>, HistoryError> {
         let (asked, current) = (position.version, self.newest());
         let of_another_history = !position.is_of(self.epoch);
         if asked > current && !of_another_history {
@@ -194,7 +209,7 @@ impl<S: Schema> History<S> {
             for (version, packed) in self.packed.range(skip..) {
                 let version = *version;
                 first.push((Position { epoch, version }, packed.clone()));
-                bytes += packed.encoded_len;
+                bytes += packed.kept_len;
                 if bytes >= PART_BYTES {
                     break;
                 }
@@ -202,11 +217,16 @@ impl<S: Schema> History<S> {
             return Ok(After::First(first));
         }
         let skip = self.entries.partition_point(|(entry, _)| *entry <= asked);
-        let past = self.entries.range(skip..).map(|(version, changes)| {
+        let (mut past, mut bytes) = (Vec::new(), 0);
+        for (version, changes) in self.entries.range(skip..) {
+            if bytes >= bytes_max {
+                return Ok(After::Part(past));
+            }
             let version = *version;
-            (Position { epoch, version }, changes.shared())
-        });
-        Ok(After::All(past.collect()))
+            past.push((Position { epoch, version }, changes.shared()));
+            bytes += changes.kept_len();
+        }
+        Ok(After::All(past))
     }
 
     /// Returns the number of changes in the history.
@@ -214,7 +234,7 @@ impl<S: Schema> History<S> {
         self.changes
     }
 
-    /// Returns their size in the log, in bytes.
+    /// Returns their [size](proposer::Payload::kept_len), in bytes.
     pub(crate) const fn bytes(&self) -> usize {
         self.bytes
     }

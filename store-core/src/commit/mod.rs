@@ -24,5 +24,6 @@ pub(crate) mod store_state;
 pub(crate) mod sweep;
 pub(crate) mod timer;
 pub(crate) mod transaction;
+pub(crate) mod unread;
 pub(crate) mod write;
 pub(crate) mod writer_lock;

@@ -42,8 +42,10 @@ pub struct StoreOptions {
     pub batch_bytes_max: usize,
     /// Maximum number of committed changes kept in memory for watches that resume. Default: [`StoreOptions::HISTORY_BY_STATE`].
     pub history_changes_max: usize,
-    /// Maximum size of these changes in the log, in bytes. The history keeps the objects that they replaced, which take
-    /// several times their encoded size in memory. Default: 64 MiB.
+    /// Maximum encoded size of these changes, in bytes. Objects take several times that size in memory. Default: 64 MiB.
+    ///
+    /// A transaction counts with its size in the log. In a store with a quota or a log on disk, it counts with the objects that it has
+    /// replaced if those are larger, because the history keeps them.
     pub history_bytes_max: usize,
     /// How often [`Store::update`](crate::Store::update) and [`Store::update_async`](crate::Store::update_async) run a
     /// closure whose transaction is aborted for reasons outside of it. Default: 8.

@@ -14,8 +14,8 @@ pub(crate) struct Packed {
     /// The encoded changes, then a creation for the old object of each update.
     bytes: Arc<[u8]>,
     pub(crate) changes: usize,
-    /// The size of the changes alone.
-    pub(crate) encoded_len: usize,
+    /// What the changes counted in the history.
+    pub(crate) kept_len: usize,
 }
 
 impl Packed {
@@ -32,7 +32,7 @@ impl Packed {
         Self {
             bytes: bytes.into(),
             changes: changes.len(),
-            encoded_len: changes.encoded_len(),
+            kept_len: changes.kept_len(),
         }
     }
 

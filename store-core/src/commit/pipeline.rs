@@ -32,6 +32,7 @@ use crate::commit::quota::{Quota, Usage};
 use crate::commit::retired::{Backlog, Replaced, Retired, SmallList};
 use crate::commit::room::Room;
 use crate::commit::state_size::StateSize;
+use crate::commit::unread::UNREAD_BYTES_MAX;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
@@ -64,6 +65,8 @@ pub(crate) struct Pipeline<S: Schema> {
     /// The size of the committed state. The log reads it without locking the pipeline.
     pub(crate) size: Arc<StateSize>,
     pub(crate) quota: Option<Quota>,
+    /// The limit for what watchers have not read. It applies only with a quota.
+    pub(crate) unread_bytes_max: usize,
     /// The number of transactions committed here since the store was opened.
     transactions: u64,
     /// Replaced states, which the next transactions free.
@@ -170,6 +173,7 @@ impl<S: Schema> Pipeline<S> {
             growth: 0,
             size: Arc::default(),
             quota: None,
+            unread_bytes_max: UNREAD_BYTES_MAX,
             transactions: 0,
             retired: Backlog::new(),
             unsettled: Vec::new(),
@@ -221,7 +225,7 @@ impl<S: Schema> Pipeline<S> {
     pub(crate) fn measure_in_flight(&mut self) {
         for transaction in &mut self.in_flight {
             if transaction.growth.is_none() {
-                transaction.growth = self.size.measure(&transaction.changes);
+                transaction.growth = self.size.measure(&mut transaction.changes);
                 self.growth += transaction.growth_in_quota();
             }
         }
@@ -322,10 +326,10 @@ impl<S: Schema> Pipeline<S> {
             epoch: epoch.unwrap_or_else(|| self.epoch()),
             payload: changes,
         };
-        let (position, changes) = (LogPosition::of(&proposal), proposal.payload.clone().bare());
+        let (position, mut changes) = (LogPosition::of(&proposal), proposal.payload.clone().bare());
         self.bytes += bytes;
         // Counting may have begun just now.
-        let growth = growth.or_else(|| self.size.measure(&changes));
+        let growth = growth.or_else(|| self.size.measure(&mut changes));
         self.growth += growth.unwrap_or_default().in_quota;
         self.in_flight.push_back(InFlight {
             id,
@@ -402,9 +406,7 @@ impl<S: Schema> Pipeline<S> {
             self.size.count(own.growth);
             self.transactions += 1;
             let (version, epoch) = (own.id.version, root.position.epoch);
-            effects
-                .news
-                .push(News::Transaction(version, own.changes.shared()));
+            effects.news.push(News::of(version, &own.changes));
             self.history
                 .push(version, epoch, own.changes, &mut forgotten);
             effects.complete(own.waiters, Verdict::Committed);
@@ -430,9 +432,7 @@ impl<S: Schema> Pipeline<S> {
         for Proposal { id, epoch, payload } in run.transactions {
             let changes = payload.bare();
             self.transactions += 1;
-            effects
-                .news
-                .push(News::Transaction(id.version, changes.shared()));
+            effects.news.push(News::of(id.version, &changes));
             self.history
                 .push(id.version, epoch, changes, &mut forgotten);
             self.settle_one(id, Verdict::Committed, effects);
@@ -541,13 +541,14 @@ impl<S: Schema> Pipeline<S> {
         }
     }
 
-    /// Replaces the whole state with a saved one. `difference` has the changes that lead there.
+    /// Replaces the whole state with a saved one. `difference` has the changes that lead there, whose objects have `bytes`.
     ///
     /// They are not a transaction, so a watch cannot resume from before them.
     pub(crate) fn restore(
         &mut self,
         root: Arc<Root<S>>,
         difference: Vec<Event<S>>,
+        bytes: usize,
         effects: &mut Effects<S>,
     ) {
         let LogPosition { version, epoch, .. } = root.position;
@@ -556,9 +557,12 @@ impl<S: Schema> Pipeline<S> {
         // Tell the watchers even if nothing differs: changes in between may have cancelled out.
         if version > self.committed.position.version {
             self.history.epochs().install(version);
-            effects
-                .news
-                .push(News::Installed(version, difference.into()));
+            effects.news.push(News {
+                version,
+                events: difference.into(),
+                bytes,
+                is_installed: true,
+            });
         }
         self.publish(root, forgotten, effects);
         self.supersede(effects);

@@ -61,15 +61,18 @@ impl StateSize {
 
     /// Returns by how much these changes will grow the state, if counting has begun. Updates must have their old objects.
     #[inline]
-    pub(crate) fn measure<S: Schema>(&self, changes: &Changes<S>) -> Option<Growth> {
-        let growth = |_| changes.added() - Growth::removed(changes);
-        self.0.get().map(growth)
+    pub(crate) fn measure<S: Schema>(&self, changes: &mut Changes<S>) -> Option<Growth> {
+        self.0.get().map(|_| changes.measure())
     }
 
-    /// Like [`measure`](Self::measure), for the difference between two states.
-    pub(crate) fn measure_difference<S: Schema>(&self, events: &[Event<S>]) -> Option<Growth> {
-        let growth = |_| Growth::added(events) - Growth::removed(events);
-        self.0.get().map(growth)
+    /// Like [`measure`](Self::measure), for the difference between two states. Also returns the size of its old and new objects.
+    pub(crate) fn measure_difference<S: Schema>(
+        &self,
+        events: &[Event<S>],
+    ) -> Option<(Growth, usize)> {
+        self.0.get()?;
+        let (added, removed) = (Growth::added(events), Growth::removed(events));
+        Some((added - removed, (added + removed).len()))
     }
 
     /// Counts what has led to a new committed state.

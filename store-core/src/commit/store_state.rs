@@ -26,12 +26,13 @@ use proposer::{LogPosition, Version};
 use watch_queue::{Position, PublishError, Queue};
 
 pub(crate) use self::admission::{Locked, Turn};
-use crate::commit::effects::{AfterStep, Effects, News};
+use crate::commit::effects::{AfterStep, Effects};
 use crate::commit::integrity::Integrity;
 use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::Pipeline;
 use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
+use crate::commit::unread::Unread;
 use crate::commit::writer_lock::WriterLock;
 use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
@@ -66,6 +67,8 @@ pub(crate) struct StoreState<S: Schema> {
     /// The epochs that the history covers. Watches read them without locking the pipeline.
     pub(crate) epochs: Arc<Epochs>,
     pub(crate) watchers: Queue<Event<S>>,
+    /// Locked alone or under `committing`, and before the locks of the queue.
+    unread: Mutex<Unread>,
     relay: Arc<Relay>,
     /// Changed only under `committing`.
     pub(crate) size: Arc<StateSize>,
@@ -98,6 +101,7 @@ impl<S: Schema> StoreState<S> {
             versions: Arc::default(),
             standing: Standing::default(),
             watchers: Queue::new(),
+            unread: Mutex::new(Unread::default()),
             relay: Arc::default(),
             unchecked,
             is_opening: AtomicBool::new(true),
@@ -146,11 +150,12 @@ impl<S: Schema> StoreState<S> {
         }
         after.effects.announce |= pipeline.has_state() && self.standing.note_state();
         let has_waiting_writers = pipeline.room.threads > 0;
+        let unread_bytes_max = pipeline.quota.map(|_| pipeline.unread_bytes_max);
         drop(pipeline);
         if has_waiting_writers {
             self.room.notify_all();
         }
-        self.tell_watchers(after);
+        self.tell_watchers(after, unread_bytes_max);
         decision
     }
 
@@ -161,15 +166,15 @@ impl<S: Schema> StoreState<S> {
     }
 
     /// Delivers the news of a step. Leaves waking the tasks of watchers to `after`.
-    fn tell_watchers(&self, after: &mut AfterStep<'_, S>) {
+    fn tell_watchers(&self, after: &mut AfterStep<'_, S>, unread_bytes_max: Option<usize>) {
         let _running = Running::of(&*self.versions);
         for news in after.effects.news.drain(..) {
-            let (News::Transaction(version, _) | News::Installed(version, _)) = &news;
-            after.reached = Some(*version);
-            let at = Position::new(version.get());
-            let delivered = match news {
-                News::Transaction(_, events) => self.watchers.deliver(at, events),
-                News::Installed(_, events) => self.watchers.deliver_to_all(at, events),
+            after.reached = Some(news.version);
+            let at = Position::new(news.version.get());
+            let delivered = if news.is_installed {
+                self.watchers.deliver_to_all(at, news.events)
+            } else {
+                self.watchers.deliver(at, news.events)
             };
             match delivered {
                 Ok(delivery) => after.deliveries.push(delivery),
@@ -177,7 +182,19 @@ impl<S: Schema> StoreState<S> {
                 Err(PublishError::Closed) => {}
                 Err(error) => unreachable!("versions ascend: {error}"),
             }
+            if let Some(bytes_max) = unread_bytes_max
+                && self.watchers.has_subscribers()
+                && let Some(old) =
+                    lock(&self.unread).note((at, news.bytes), &self.watchers, bytes_max)
+            {
+                after.deliveries.push(self.watchers.shed_through(old));
+            }
         }
+    }
+
+    /// Returns the size of the transactions that watchers have not read.
+    pub(crate) fn unread_bytes(&self) -> usize {
+        lock(&self.unread).look(&self.watchers)
     }
 
     pub(crate) fn committed_version(&self) -> Version {
@@ -187,9 +204,14 @@ impl<S: Schema> StoreState<S> {
     /// Begins to count the size of the state.
     pub(crate) fn count_size(&self) {
         let _serial = lock(&self.committing);
+        if self.size.bytes().is_some() {
+            return;
+        }
         self.size
             .begin(&Snapshot::new(self.committed.load_shared()));
-        self.pipeline().measure_in_flight();
+        let mut pipeline = self.pipeline();
+        pipeline.measure_in_flight();
+        pipeline.history.measure();
     }
 
     /// Frees the states and objects that the next transactions would free.

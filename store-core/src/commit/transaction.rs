@@ -142,7 +142,7 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         if self.kept.is_some() {
             changes.encode_now();
         }
-        let growth = shared.size.measure(&changes);
+        let growth = shared.size.measure(&mut changes);
         let over_quota = usage.and_then(|usage| usage.refusal(&changes, growth?));
         let ticket = Arc::new(Ticket::default());
         let mut pipeline = shared.pipeline();

@@ -24,6 +24,8 @@ pub struct Changes<S: Schema> {
     events: Arc<[Event<S>]>,
     /// Computed only once, because it has to visit all fields of the objects.
     encoded_len: usize,
+    /// The size of the objects that they replace or delete. Zero unless the store counts its size, which needs that pass anyway.
+    removed_len: usize,
     in_transit: Option<Arc<InTransit>>,
     /// Whether this program is known to read back the objects from its own encoding.
     pub(crate) are_checked: bool,
@@ -52,6 +54,7 @@ impl<S: Schema> Changes<S> {
         Self {
             events: events.into(),
             encoded_len,
+            removed_len: 0,
             in_transit: None,
             are_checked: true,
         }
@@ -87,10 +90,22 @@ impl<S: Schema> Changes<S> {
         }
     }
 
-    /// Returns the size of the objects that the changes add.
-    pub(crate) fn added(&self) -> Growth {
+    /// Returns by how much the changes grow the state. Updates must have their old objects.
+    pub(crate) fn measure(&mut self) -> Growth {
         let known = self.in_transit.as_ref().and_then(|it| it.added);
-        known.unwrap_or_else(|| Growth::added(self))
+        known.unwrap_or_else(|| Growth::added(self)) - self.measure_removed()
+    }
+
+    /// Notes and returns the size of the objects that the changes remove.
+    pub(crate) fn measure_removed(&mut self) -> Growth {
+        let removed = Growth::removed(self);
+        self.removed_len = removed.len();
+        removed
+    }
+
+    /// Returns an upper bound for the size of their old and new objects.
+    pub(crate) const fn objects_len(&self) -> usize {
+        self.encoded_len + self.removed_len
     }
 
     /// Returns the changes, so that they get their old objects. Clones keep what they have.
@@ -114,7 +129,11 @@ impl<S: Schema> Changes<S> {
 
     /// Returns what the history keeps.
     pub(crate) fn bare(self) -> Self {
-        Self::with_len(self.events, self.encoded_len)
+        Self {
+            in_transit: None,
+            are_checked: true,
+            ..self
+        }
     }
 
     /// Returns the record from which a change was converted, if it had an earlier format.
@@ -146,6 +165,7 @@ impl<S: Schema> Clone for Changes<S> {
         Self {
             events: Arc::clone(&self.events),
             encoded_len: self.encoded_len,
+            removed_len: self.removed_len,
             in_transit: self.in_transit.clone(),
             are_checked: self.are_checked,
         }
@@ -177,6 +197,11 @@ impl<S: Schema> Payload for Changes<S> {
             }
         }
         after > before
+    }
+
+    /// In a history, each new object is in the state, or a later transaction counts it as removed. So the two sizes need not be added.
+    fn kept_len(&self) -> usize {
+        self.encoded_len.max(self.removed_len)
     }
 
     fn exempt_len(&self) -> usize {

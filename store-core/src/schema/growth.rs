@@ -25,6 +25,11 @@ impl Growth {
         }
     }
 
+    /// Returns a growth that is not negative as a number of bytes.
+    pub(crate) fn len(self) -> usize {
+        self.all.try_into().unwrap_or(0)
+    }
+
     /// Returns the size of the objects that changes add.
     pub(crate) fn added<S: Schema>(changes: &[Event<S>]) -> Self {
         let added = changes.iter().filter_map(Event::added);

@@ -90,7 +90,7 @@ pub struct Stats {
     pub waiting_for_lock: usize,
     /// Number of committed changes kept in memory for watches that resume.
     pub history_changes: usize,
-    /// Their encoded size in bytes.
+    /// Their size in bytes, as [`history_bytes_max`](crate::StoreOptions::history_bytes_max) counts it.
     pub history_bytes: usize,
     /// Number of watches that receive new commits.
     pub watches: usize,

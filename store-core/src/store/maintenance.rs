@@ -70,6 +70,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Watches that resume receive the same events as before, but have to decode them. A server can call this every few seconds, with the
     /// version that it had at the previous call.
     ///
+    /// It stores the old and the new object of each update. So it saves memory only for objects that take more than twice their encoded size.
+    ///
     /// # Blocking
     /// Encodes on this thread. Writers do not wait for that.
     pub fn pack_history(&self, through: Version) {

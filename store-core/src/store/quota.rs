@@ -34,7 +34,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// The quota is not stored, so set it after each start, on every member. Only the writer checks it: a follower and a start never
     /// refuse data, and a quota below the current size is safe. A state takes several times its encoded size in memory; `docs/limits.md`
-    /// in the repository says how to choose the quota.
+    /// in the repository says how to choose the quota. A quota also [limits what watchers keep](Store::set_unread_bytes_max).
     ///
     /// # Panics
     /// If called by a predicate of this store's watches.
@@ -46,6 +46,29 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             bytes,
             is_soft: false,
         }));
+    }
+
+    /// Limits the transactions that all watchers together have not read, while the store has a quota. Default: 96 MiB.
+    ///
+    /// A transaction counts once, with the encoded size of all its old and new objects. The largest one does not count, so a restore ends no
+    /// watch. Above seven eighths of the limit, the watches with the oldest unread transactions may end with
+    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), and lose their buffers; `follow` then continues by itself.
+    ///
+    /// Choose at least twice [`in_flight_bytes_max`](crate::StoreOptions::in_flight_bytes_max), because that much can commit before any
+    /// watcher runs. A watch [with a capacity of its own](crate::Watch::with_capacity) is exempt.
+    pub fn set_unread_bytes_max(&self, bytes: usize) {
+        self.shared().pipeline().unread_bytes_max = bytes;
+    }
+
+    /// Returns the size of the transactions that count towards [that limit](Store::set_unread_bytes_max), including the largest one. `None`
+    /// without a quota.
+    ///
+    /// # Blocking
+    /// Looks into the buffer of each watch, and commits wait for that.
+    #[must_use]
+    pub fn unread_bytes(&self) -> Option<usize> {
+        let quota = self.shared().pipeline().quota;
+        quota.map(|_| self.shared().unread_bytes())
     }
 
     /// For `stated`: like [`Store::set_quota`], but only for the transactions that call `WriteTx::check_quota`.

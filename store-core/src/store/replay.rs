@@ -74,7 +74,12 @@ impl<S: Schema> Replay<S> {
     ) -> Result<Part<S>, HistoryError> {
         let live = store.subscribe(self.watch.clone());
         // Read the history only after subscribing, so that `live` receives all later commits.
-        let in_memory = store.shared().pipeline().history.after(self.from);
+        let pipeline = store.shared().pipeline();
+        // A receiver that stalls keeps its part alive.
+        let is_limited = pipeline.quota.is_some() && self.watch.is_limited_in_bytes();
+        let bytes_max = if is_limited { PART_BYTES } else { usize::MAX };
+        let in_memory = pipeline.history.after(self.from, bytes_max);
+        drop(pipeline);
         let (past, mut live) = match in_memory {
             Err(HistoryError::Compacted { oldest, epoch, .. })
                 if self.reach == Reach::Log && self.from.is_of(epoch) =>
@@ -84,6 +89,11 @@ impl<S: Schema> Replay<S> {
             }
             Err(error) => return Err(error),
             Ok(After::All(past)) => (past, Some(live)),
+            Ok(After::Part(past)) => {
+                drop(live);
+                self.old_objects = None;
+                (past, None)
+            }
             Ok(After::First(packed)) => {
                 drop(live);
                 // These transactions would outdate them, and the next part may come from the log again.

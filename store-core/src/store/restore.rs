@@ -209,10 +209,11 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         let Some(cluster) = self.cluster() else {
             return Ok(());
         };
-        let changes = Changes::from(self.view().tables().0.difference_to(tables));
+        let mut changes = Changes::from(self.view().tables().0.difference_to(tables));
         let (usage, size) = (self.shared().pipeline().usage(), &self.shared().size);
-        if let Some(reason) =
-            usage.and_then(|usage| usage.refusal(&changes, size.measure(&changes)?))
+        if let Some(reason) = usage
+            .zip(size.measure(&mut changes))
+            .and_then(|(usage, growth)| usage.refusal(&changes, growth))
         {
             return Err(TransactionError::Aborted(reason));
         }

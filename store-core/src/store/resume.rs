@@ -140,7 +140,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             position.epoch = next.map_or(Epoch::ZERO, |next| next.epoch);
         }
         if !position.is_of(self.view().epoch()) {
-            let past = self.shared().pipeline().history.after(position);
+            let past = self.shared().pipeline().history.after(position, 0);
             past.map_err(|error| after_the_restore(error, position, epochs))?;
         }
         Ok(position)

@@ -51,6 +51,7 @@ pub struct Watch<S: Schema> {
     accept: Option<Accept<S>>,
     bookmarks_every: Option<u32>,
     capacity: Option<usize>,
+    is_limited_in_bytes: bool,
 }
 
 impl<S: Schema> Watch<S> {
@@ -120,8 +121,9 @@ impl<S: Schema> Watch<S> {
     pub fn any_of(watches: impl IntoIterator<Item = Self>) -> Self {
         let mut selection = Selection::NOTHING;
         let mut accepts: Vec<Option<Accept<S>>> = Vec::new();
-        let (mut bookmarks_every, mut capacity) = (None, None);
+        let (mut bookmarks_every, mut capacity, mut is_limited_in_bytes) = (None, None, true);
         for watch in watches {
+            is_limited_in_bytes &= watch.is_limited_in_bytes;
             bookmarks_every = bookmarks_every
                 .into_iter()
                 .chain(watch.bookmarks_every)
@@ -144,6 +146,7 @@ impl<S: Schema> Watch<S> {
         Self {
             bookmarks_every,
             capacity,
+            is_limited_in_bytes,
             ..Self::of(selection, Some(Arc::new(accept)))
         }
     }
@@ -205,10 +208,23 @@ impl<S: Schema> Watch<S> {
     }
 
     /// Sets the size of the watcher's buffer, in transactions. The minimum is 1. Default: 1 024.
+    ///
+    /// The watch is then exempt from the [limit in bytes](crate::Store::set_unread_bytes_max), so its buffer can keep any amount of memory.
     #[must_use]
     pub const fn with_capacity(mut self, transactions: usize) -> Self {
-        self.capacity = Some(transactions);
+        (self.capacity, self.is_limited_in_bytes) = (Some(transactions), false);
         self
+    }
+
+    /// Applies the [limit in bytes](crate::Store::set_unread_bytes_max) again after [`Watch::with_capacity`].
+    #[must_use]
+    pub const fn limited_in_bytes(mut self) -> Self {
+        self.is_limited_in_bytes = true;
+        self
+    }
+
+    pub(crate) const fn is_limited_in_bytes(&self) -> bool {
+        self.is_limited_in_bytes
     }
 
     const fn of(selection: Selection, accept: Option<Accept<S>>) -> Self {
@@ -217,6 +233,7 @@ impl<S: Schema> Watch<S> {
             accept,
             bookmarks_every: None,
             capacity: None,
+            is_limited_in_bytes: true,
         }
     }
 
@@ -248,6 +265,9 @@ impl<S: Schema> Watch<S> {
         let mut options = Options::new();
         if let Some(capacity) = self.capacity {
             options = options.capacity(capacity);
+        }
+        if self.is_limited_in_bytes {
+            options = options.sheddable();
         }
         if let Some(commits) = self.bookmarks_every {
             options = options.bookmarks_every(commits);

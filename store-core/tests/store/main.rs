@@ -60,6 +60,7 @@ mod support;
 mod swarmkit_watches;
 mod tasks;
 mod transactions;
+mod unread;
 mod watch_positions;
 mod watched_ranges;
 mod watches;

@@ -27,8 +27,8 @@ impl<S: Schema> TrackedState<S> {
     /// Begins with the committed state.
     #[must_use]
     pub fn begin(store: &Store<S>) -> Self {
-        let (view, changes) =
-            store.view_and_watch(Watch::everything().with_capacity(TRANSACTIONS_MAX));
+        let watch = Watch::everything().with_capacity(TRANSACTIONS_MAX);
+        let (view, changes) = store.view_and_watch(watch.limited_in_bytes());
         Self {
             view,
             changes: changes.into_stream(),

@@ -22,6 +22,8 @@ use super::touch::is_touch;
 use super::warning::Warnings;
 use crate::failure::caught;
 
+/// The default capacity. Naming it exempts the watch from the store's limit in bytes, because a lag can cost a cleanup.
+const TRANSACTIONS_MAX: usize = 1_024;
 /// Runs have the task to themselves between two passes: for as long as the first has taken, and this much more.
 const REST_MIN: Duration = Duration::from_millis(100);
 
@@ -79,7 +81,8 @@ impl<S: Schema, O: Kind<S>> Interest<S, O> {
 
     fn follow(&self, store: &Store<S>) -> Follow<S> {
         let related = self.related.iter().map(|(watch, _)| watch.clone());
-        let watch = Watch::any_of(related.chain([Watch::query(self.query.clone())]));
+        let own = Watch::query(self.query.clone()).with_capacity(TRANSACTIONS_MAX);
+        let watch = Watch::any_of(related.chain([own]));
         store.follow(watch).memory_only()
     }
 }

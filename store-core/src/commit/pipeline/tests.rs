@@ -129,11 +129,11 @@ fn a_run_keeps_one_state_and_commits_each_of_its_transactions() {
     ));
     pipeline.check();
     assert_eq!((published(&effects), pipeline.depth()), (Some(2), 1));
-    let versions = effects.news.drain(..).map(|news| match news {
-        News::Transaction(version, ..) => version.get(),
-        News::Installed(..) => panic!("watchers get no transaction"),
-    });
-    assert!(versions.eq([1, 2]));
+    let versions = effects
+        .news
+        .drain(..)
+        .map(|news| (news.version.get(), news.is_installed));
+    assert!(versions.eq([(1, false), (2, false)]));
     assert_eq!(pipeline.history.changes(), 2);
     assert_eq!(
         completed(effects, [&first_ticket, &second_ticket]),

@@ -96,8 +96,8 @@ impl<S: Schema> StoreState<S> {
         let serial = lock(&self.committing);
         let growth = run
             .transactions
-            .iter()
-            .filter_map(|next| self.size.measure(&next.payload))
+            .iter_mut()
+            .filter_map(|next| self.size.measure(&mut next.payload))
             .reduce(Add::add);
         let outdated = self.step(&serial, after, |pipeline, effects| {
             let outdated = pipeline.commit_run(run, effects);

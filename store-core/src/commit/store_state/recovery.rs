@@ -125,10 +125,10 @@ impl<S: Schema> StoreState<S> {
             });
         }
         self.unchecked.arrive(saved);
-        let growth = self.size.measure_difference(&difference);
+        let (growth, bytes) = self.size.measure_difference(&difference).unzip();
         let root = Arc::new(Root { position, tables });
         self.step(&serial, &mut after, |pipeline, effects| {
-            pipeline.restore(root, difference, effects);
+            pipeline.restore(root, difference, bytes.unwrap_or(0), effects);
             self.size.count(growth);
         });
         Ok(position)

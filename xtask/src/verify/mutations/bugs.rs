@@ -502,8 +502,8 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "only watches with a matching difference hear of an installed state",
         file: "store-core/src/commit/store_state.rs",
-        original: "self.watchers.deliver_to_all(at, events)",
-        replacement: "if BUG { self.watchers.deliver(at, events) } else { self.watchers.deliver_to_all(at, events) }",
+        original: "self.watchers.deliver_to_all(at, news.events)",
+        replacement: "if BUG { self.watchers.deliver(at, news.events) } else { self.watchers.deliver_to_all(at, news.events) }",
     },
     Edit {
         what: "the quota ignores the transactions in flight",

@@ -24,14 +24,18 @@ use crate::worker::{self, Worker, median};
 
 const ROUNDS: usize = 3;
 const WRITERS: [usize; 3] = [1, 8, 64];
-const ROWS: [&str; 5] = [
+const ROWS: [&str; 6] = [
     "transactions a second, one writer",
     "the same, 8 writers",
     "the same, 64 writers",
+    "reads of a whole typed object a second, one reader",
     "memory after the load, MiB",
     "peak memory, MiB",
 ];
 const POSTGRESQL: &str = "PostgreSQL";
+/// The peers with a column for the status, which is the layout of `stowed`.
+const SQLITE_STATUS: &str = "SQLite, status";
+const POSTGRESQL_STATUS: &str = "PostgreSQL, status";
 
 /// Runs the named workloads, or all of them.
 pub(crate) fn compare(names: &[&str]) -> Result<()> {
@@ -43,8 +47,19 @@ pub(crate) fn compare(names: &[&str]) -> Result<()> {
     for name in if names.is_empty() { &all } else { names } {
         match *name {
             "queries" => queries::compare()?,
-            "pods" => compare_writes(name, &["checked", "exact", "split", "SQLite"])?,
-            _ => compare_writes(name, &["checked", "SQLite"])?,
+            "pods" => compare_writes(
+                name,
+                &[
+                    "checked",
+                    "exact",
+                    "SQLite",
+                    POSTGRESQL,
+                    "stowed",
+                    SQLITE_STATUS,
+                    POSTGRESQL_STATUS,
+                ],
+            )?,
+            _ => compare_writes(name, &["checked", "SQLite", POSTGRESQL])?,
         }
     }
     Ok(())
@@ -53,11 +68,11 @@ pub(crate) fn compare(names: &[&str]) -> Result<()> {
 fn compare_writes(workload: &str, systems: &[&'static str]) -> Result<()> {
     let mut systems = systems.to_vec();
     match postgresql::version() {
-        Ok(version) => {
-            println!("{version}");
-            systems.push(POSTGRESQL);
+        Ok(version) => println!("{version}"),
+        Err(error) => {
+            eprintln!("skipping {POSTGRESQL}: {error:#}");
+            systems.retain(|system| !needs_server(system));
         }
-        Err(error) => eprintln!("skipping {POSTGRESQL}: {error:#}"),
     }
     let mut columns = vec![Vec::new(); systems.len()];
     for round in 1..=ROUNDS {
@@ -76,10 +91,14 @@ fn compare_writes(workload: &str, systems: &[&'static str]) -> Result<()> {
     Ok(())
 }
 
+fn needs_server(system: &str) -> bool {
+    [POSTGRESQL, POSTGRESQL_STATUS].contains(&system)
+}
+
 /// Returns a figure for each of the [`ROWS`].
 fn run(workload: &str, system: &'static str) -> Result<Vec<f64>> {
     let dir = tempfile::tempdir()?;
-    let server = (system == POSTGRESQL).then(|| Server::start(dir.path()));
+    let server = needs_server(system).then(|| Server::start(dir.path()));
     let server = server.transpose()?;
     let mut command = Command::new(env::current_exe()?);
     command.args(["workloads-worker", workload, system]);
@@ -87,6 +106,7 @@ fn run(workload: &str, system: &'static str) -> Result<Vec<f64>> {
     let loaded = worker.ask("memory", 0)?;
     let rates = WRITERS.map(|writers| worker.ask("write", writers));
     let mut figures = rates.into_iter().collect::<Result<Vec<_>>>()?;
+    figures.push(worker.ask("read", 1)?);
     let peak = worker.figure("status", "VmHWM:")? / 1_024.0;
     // The worker is only a client of that server.
     figures.extend(server.as_ref().map_or([loaded, peak], |_| [f64::NAN; 2]));
@@ -95,20 +115,23 @@ fn run(workload: &str, system: &'static str) -> Result<Vec<f64>> {
 
 /// Loads a system, and answers requests.
 pub(crate) fn serve(workload: &str, system: &str, dir: &Path) -> Result<()> {
-    let loaded: Loaded = match (workload, system) {
+    let (writers, readers): (Loaded, Option<Loaded>) = match (workload, system) {
         ("pods", "checked") => pods::ours::checked(dir)?,
         ("pods", "exact") => pods::ours::exact(dir)?,
-        ("pods", "split") => pods::ours::split(dir)?,
-        ("pods", "SQLite") => pods::sql::sqlite(dir)?,
-        ("pods", POSTGRESQL) => pods::sql::postgresql(dir)?,
-        ("orders", "checked") => orders::ours::load(dir)?,
-        ("orders", "SQLite") => orders::sql::sqlite(dir)?,
-        ("orders", POSTGRESQL) => orders::sql::postgresql(dir)?,
+        ("pods", "stowed") => pods::ours::stowed(dir)?,
+        ("pods", "SQLite") => pods::sql::sqlite(dir, &pods::sql::WHOLE)?,
+        ("pods", SQLITE_STATUS) => pods::sql::sqlite(dir, &pods::sql::STATUS)?,
+        ("pods", POSTGRESQL) => pods::sql::postgresql(dir, &pods::sql::WHOLE)?,
+        ("pods", POSTGRESQL_STATUS) => pods::sql::postgresql(dir, &pods::sql::STATUS)?,
+        ("orders", "checked") => (orders::ours::load(dir)?, None),
+        ("orders", "SQLite") => (orders::sql::sqlite(dir)?, None),
+        ("orders", POSTGRESQL) => (orders::sql::postgresql(dir)?, None),
         _ => bail!("`{workload}` has no system `{system}`"),
     };
-    worker::serve(|request, writers| match request {
+    worker::serve(|request, clients| match request {
         "memory" => Ok(worker::resident_bytes()? / f64::from(1 << 20)),
-        "write" => rate(&loaded, writers),
+        "write" => rate(&writers, clients),
+        "read" => (readers.as_ref()).map_or(Ok(f64::NAN), |readers| rate(readers, clients)),
         _ => bail!("unknown measurement `{request}`"),
     })
 }

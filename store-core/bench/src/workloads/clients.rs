@@ -10,7 +10,7 @@ use crate::transactions::VALID;
 
 const DURATION: Duration = Duration::from_secs(6);
 
-/// Makes one durable transaction with each call.
+/// Makes one durable transaction, or one read, with each call.
 pub(super) type Client = Box<dyn FnMut() -> Result<()> + Send>;
 /// A system with its data. Each call connects a client.
 pub(super) type Loaded = Box<dyn Fn() -> Result<Client>>;

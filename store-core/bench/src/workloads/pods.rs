@@ -1,4 +1,4 @@
-//! A node reports the status of a Kubernetes `Pod`. Each system but `split` reads the whole typed object, changes it, and writes it.
+//! A node reports the status of a Kubernetes `Pod`. Each system reads the typed pod, or its status if that is apart, changes it, and writes it.
 
 pub(super) mod ours;
 pub(super) mod sql;
@@ -7,6 +7,10 @@ use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use serde_json::{Value, json};
 
 use crate::transactions::VALID;
+use crate::workloads::clients::Loaded;
+
+/// The writers and the readers of a system.
+type Clients = (Loaded, Option<Loaded>);
 
 const PODS: usize = 50_000;
 const TIME: &str = "2026-12-01T10:00:00Z";

@@ -1,15 +1,20 @@
-//! The pods in a store: whole in a checked or an exact table, or split into two tables.
+//! The pods in a store: whole in a checked or an exact table, or in three stowed fields.
 
+use std::hint::black_box;
 use std::path::Path;
 
 use anyhow::Result;
-use k8s_openapi::api::core::v1::{Pod, PodStatus};
+use k8s_openapi::api::core::v1::{Pod, PodSpec, PodStatus};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::{Deserialize, Serialize};
-use store_core::{CreateError, Meta, Object, Schema, Store, WriteTx, schema};
+use store_core::{
+    CreateError, Meta, Object, Read as _, Schema, Store, Stowed, TransactionError, UpdateError,
+    WriteTx, schema,
+};
 
-use super::{PODS, name, node, pod, random_name, report};
+use super::{Clients, PODS, name, node, pod, random_name, report};
 use crate::transactions::VALID;
-use crate::workloads::clients::{Loaded, sharing};
+use crate::workloads::clients::sharing;
 use crate::workloads::open_store;
 
 fn load<S: Schema>(
@@ -25,7 +30,7 @@ fn load<S: Schema>(
 
 macro_rules! whole {
     ($system:ident $(, $option:meta)?) => {
-        pub(in crate::workloads) fn $system(dir: &Path) -> Result<Loaded> {
+        pub(in crate::workloads) fn $system(dir: &Path) -> Result<Clients> {
             #[derive(Clone, Debug, Serialize, Deserialize, Object)]
             $(#[$option])?
             struct Row {
@@ -43,10 +48,16 @@ macro_rules! whole {
                 let (name, meta, node, pod) = (name(number), Meta::default(), node(number), pod(number));
                 tx.create(Row { name, meta, node, pod }).map(drop)
             })?;
-            Ok(sharing(move || {
+            let reading = store.clone();
+            let readers = sharing(move || {
+                black_box(&reading.view().get::<Row>(&random_name()).expect(VALID).pod);
+                Ok(())
+            });
+            let writers = sharing(move || {
                 let (name, change) = (random_name(), |row: &mut Row| report(row.pod.status.as_mut().expect(VALID)));
                 Ok(store.update(|tx| tx.modify::<Row>(&name, change)).map(drop)?)
-            }))
+            });
+            Ok((writers, Some(readers)))
         }
     };
 }
@@ -54,49 +65,55 @@ macro_rules! whole {
 whole!(checked);
 whole!(exact, object(exact));
 
-/// A pod without its status, as text.
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
-struct Spec {
+struct StowedPod {
     #[key]
     name: String,
     meta: Meta,
     #[index]
     node: String,
-    json: String,
+    metadata: Stowed<ObjectMeta>,
+    spec: Stowed<PodSpec>,
+    status: Stowed<PodStatus>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize, Object)]
-struct Report {
-    #[key]
-    name: String,
-    meta: Meta,
-    status: PodStatus,
-}
+schema! { struct StowedPods { StowedPod } }
 
-schema! { struct Split { Spec, Report } }
-
-pub(in crate::workloads) fn split(dir: &Path) -> Result<Loaded> {
-    let store = load::<Split>(dir, |tx, number| {
-        let (name, meta, node, mut pod) =
-            (name(number), Meta::default(), node(number), pod(number));
-        let status = pod.status.take().expect(VALID);
-        let json = serde_json::to_string(&pod).expect(VALID);
-        tx.create(Report {
-            name: name.clone(),
-            meta,
-            status,
-        })?;
-        tx.create(Spec {
-            name,
-            meta,
-            node,
-            json,
-        })
-        .map(drop)
+/// Like the peers' clients, a writer changes the status outside of any lock, and retries if the version has changed.
+pub(in crate::workloads) fn stowed(dir: &Path) -> Result<Clients> {
+    let store = load::<StowedPods>(dir, |tx, number| {
+        let pod = pod(number);
+        let row = StowedPod {
+            name: name(number),
+            meta: Meta::default(),
+            node: node(number),
+            metadata: Stowed::new(&pod.metadata).expect(VALID),
+            spec: Stowed::new(&pod.spec.expect(VALID)).expect(VALID),
+            status: Stowed::new(&pod.status.expect(VALID)).expect(VALID),
+        };
+        tx.create(row).map(drop)
     })?;
-    Ok(sharing(move || {
-        let name = random_name();
-        store.update(|tx| tx.modify::<Report>(&name, |row| report(&mut row.status)))?;
+    let reading = store.clone();
+    let readers = sharing(move || {
+        let view = reading.view();
+        let row = view.get::<StowedPod>(&random_name()).expect(VALID);
+        black_box(Pod {
+            metadata: row.metadata.get()?,
+            spec: Some(row.spec.get()?),
+            status: Some(row.status.get()?),
+        });
         Ok(())
-    }))
+    });
+    let writers = sharing(move || {
+        let name = random_name();
+        loop {
+            let mut row = StowedPod::clone(store.view().get::<StowedPod>(&name).expect(VALID));
+            row.status.modify(report)?;
+            match store.update(|tx| tx.update(row.clone())) {
+                Err(TransactionError::Rejected(UpdateError::OutOfSequence { .. })) => {}
+                written => return Ok(written.map(drop)?),
+            }
+        }
+    });
+    Ok((writers, Some(readers)))
 }

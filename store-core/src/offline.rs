@@ -147,13 +147,9 @@ pub fn are_equal<O: Object>(one: &O, other: &O) -> bool {
 /// If a stowed value cannot be read.
 #[cfg(feature = "derive")]
 pub fn renewed<O: Object>(object: &O) -> Result<Option<O>, DecodeError> {
-    with_buffer(|again| {
-        object::messagepack::purpose::renewing(|| object.encode(again))?;
-        let is_same = with_buffer(|bytes| {
-            object.encode(bytes);
-            bytes == again
-        });
-        (!is_same).then(|| decode(again)).transpose()
+    with_buffer(|bytes| {
+        let has_changed = object::messagepack::purpose::renewing(|| object.encode(bytes))?;
+        has_changed.then(|| decode(bytes)).transpose()
     })
 }
 

@@ -54,6 +54,8 @@ pub(crate) struct Line<'a> {
     /// In place of `object`, if JSON cannot represent it. Under that name, jq would fail on `.object.id`, and drop the line.
     /// Beside `object`, if this release would stow one of its values differently.
     pub(crate) base64: Option<&'a RawValue>,
+    /// Beside both: a hash of `object`, which shows an edit.
+    pub(crate) object_hash: Option<&'a str>,
     /// The fingerprint of the exported object, in hexadecimal digits. With another one or none, the object counts as edited.
     pub(crate) hash: Option<&'a str>,
     /// [`GUARD`], if the object has a large integer. A tool that rounds that integer also rounds this one.

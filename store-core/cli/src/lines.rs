@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use proposer::Version;
+use store_core::messagepack::content_hash;
 use store_core::{Event, Meta, Object, Schema, offline};
 
 use crate::Result;
@@ -13,6 +14,8 @@ use crate::format::{GUARD, Line, VALUE_BYTES_MAX};
 use crate::json::{Encoded, Form, Numbers};
 
 const TOOLS: &str = "edit the export with jq 1.7 or later, or with a text editor";
+const EDITED_BESIDE_BASE64: &str = "the line has `base64`, which would replace its edited `object`; to keep your edit, remove `base64`, \
+    which loses the stowed fields that `object` does not show";
 
 /// The lines of consecutive objects.
 #[derive(Default)]
@@ -77,7 +80,8 @@ fn write_json<O: Object, F: Form<O>>(object: &O, line: usize, out: &mut Vec<u8>)
     }
     if renewed.is_some() {
         // Another release has stowed a value, and JSON shows only what this one knows of it.
-        out.extend(br#","base64":"#);
+        let hash = json_hash(&out[start..])?;
+        write!(out, r#","object_hash":"{hash}","base64":"#)?;
         Encoded::write(object, out, &mut Numbers::default())?;
     }
     if out.len() - line + END_BYTES > VALUE_BYTES_MAX {
@@ -123,7 +127,12 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
     let mut object = match (line.object, line.base64) {
         (Some(given), None) => read_json::<O, F>(given.get().as_bytes())?,
         (None, Some(given)) => Encoded::read(given.get().as_bytes())?,
-        (Some(shown), Some(stored)) => read_both::<O, F>(shown.get(), stored.get())?,
+        (Some(shown), Some(stored)) => {
+            if line.object_hash != Some(&json_hash(shown.get().as_bytes())?) {
+                return Err(EDITED_BESIDE_BASE64.into());
+            }
+            Encoded::read(stored.get().as_bytes())?
+        }
         (None, None) => return Err("a line needs either `object` or `base64`".into()),
     };
     // The fingerprint needs the encoding.
@@ -158,19 +167,12 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
     })
 }
 
-/// Returns the stored object, if the JSON still shows it.
-fn read_both<O: Object, F: Form<O>>(shown: &str, stored: &str) -> Result<O> {
-    let (shown, stored) = (
-        read_json::<O, F>(shown.as_bytes())?,
-        Encoded::read(stored.as_bytes())?,
-    );
-    let renewed = offline::renewed(&stored)?;
-    if offline::fingerprint(renewed.as_ref().unwrap_or(&stored)) != offline::fingerprint(&shown) {
-        return Err("`object` differs from `base64`; to keep your edit, remove `base64`, which loses the stowed fields that this \
-            program does not know"
-            .into());
-    }
-    Ok(stored)
+/// Returns a hash of a JSON value that depends neither on its spaces nor on the order of its keys.
+fn json_hash(text: &[u8]) -> Result<String> {
+    let mut value: serde_json::Value = serde_json::from_slice(text)?;
+    value.sort_all_objects();
+    let hash = content_hash(&value.to_string()).ok_or("it cannot be hashed")?;
+    Ok(format!("{hash:032x}"))
 }
 
 fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {

@@ -65,7 +65,7 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
     /// Encodes a value, and checks that it can be read back. This needs no transaction, so do it before yours if you can.
     ///
     /// The value changes as [in a table](crate::messagepack): for example, a skipped field gets its default. The entries of a `HashMap`, of
-    /// a `HashSet` and of a flattened map are sorted.
+    /// a `HashSet`, of a flattened map, and of any other map of unknown length are sorted.
     ///
     /// # Errors
     /// If it cannot be encoded or decoded, has more than 1 023 levels, or changes with every round trip.

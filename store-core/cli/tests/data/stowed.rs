@@ -58,10 +58,13 @@ fn an_export_shows_the_value_and_imports_with_the_same_digest_whoever_has_stowed
     ]);
     let export = site.run::<Pods>("export saved").unwrap();
     assert_has(&export, r#""spec":{"image":"saw"}},"hash""#);
-    assert_has(&export, r#""spec":{"image":"axe"}},"base64":""#);
+    assert_has(&export, r#""spec":{"image":"axe"}},"object_hash":""#);
     assert_has(&export, r#"{"table":"pod","base64":""#);
     site.import::<Pods>(&export).unwrap();
     let digest = |backup| site.restored::<Loose>(backup).view().digest();
+    assert_eq!(digest("new.backup"), digest("saved"));
+
+    site.import::<Loose>(&export).unwrap();
     assert_eq!(digest("new.backup"), digest("saved"));
 
     site.import::<Pods>(export.replace("saw", "was")).unwrap();
@@ -75,6 +78,16 @@ fn an_export_shows_the_value_and_imports_with_the_same_digest_whoever_has_stowed
     assert_has(&error.unwrap_err(), "to keep your edit, remove `base64`");
     let error = site.import::<Pods>(export.replace(r#""saw""#, r#""saw","size":1"#));
     assert_has(&error.unwrap_err(), "does not store the field `spec.size`");
+}
+
+#[test]
+fn a_line_with_both_forms_keeps_its_format() {
+    let site = Site::new();
+    let recorded = include_str!("../fixtures/export-1-stowed.jsonl");
+    site.import::<Pods>(recorded).unwrap();
+    let view = site.restored::<Loose>("new.backup").view();
+    let spec = view.get::<LoosePod>(&0).unwrap().spec.get().unwrap();
+    assert_eq!(spec, json!({"image": "axe", "user": "ant"}));
 }
 
 #[test]

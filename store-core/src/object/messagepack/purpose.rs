@@ -19,8 +19,8 @@ pub(in crate::object) enum Purpose {
 
 thread_local! {
     static PURPOSE: Cell<Purpose> = const { Cell::new(Purpose::Foreign) };
-    /// The first value that could not be renewed.
-    static FAILURE: RefCell<Option<DecodeError>> = const { RefCell::new(None) };
+    /// Whether renewing has changed a value so far, or why the first one could not be read.
+    static HAS_CHANGED: RefCell<Result<bool, DecodeError>> = const { RefCell::new(Ok(false)) };
 }
 
 pub(in crate::object) fn current() -> Purpose {
@@ -36,19 +36,23 @@ pub(in crate::object) fn storing<R>(work: impl FnOnce() -> R) -> R {
     }
 }
 
-/// Runs an encoder, in which each stowed value is as this release would stow it.
+/// Runs an encoder, in which each stowed value is as this release would stow it. Returns whether that has changed one.
 ///
 /// # Errors
 /// If one cannot be read.
-pub(crate) fn renewing(encode: impl FnOnce()) -> Result<(), DecodeError> {
-    FAILURE.set(None);
+pub(crate) fn renewing(encode: impl FnOnce()) -> Result<bool, DecodeError> {
+    HAS_CHANGED.set(Ok(false));
     with(Purpose::Renewing, encode);
-    FAILURE.take().map_or(Ok(()), Err)
+    HAS_CHANGED.replace(Ok(false))
 }
 
-/// Notes a failure for [`renewing`]. The encoder must go on, because [`Object::encode`](crate::Object::encode) cannot fail.
-pub(in crate::object) fn report(error: DecodeError) {
-    FAILURE.with_borrow_mut(|first| _ = first.get_or_insert(error));
+/// Notes the result for one value. The encoder goes on after an error, because [`Object::encode`](crate::Object::encode) cannot fail.
+pub(in crate::object) fn report(has_changed: Result<bool, DecodeError>) {
+    HAS_CHANGED.with_borrow_mut(|all| {
+        if let Ok(earlier) = *all {
+            *all = has_changed.map(|own| earlier || own);
+        }
+    });
 }
 
 #[inline]

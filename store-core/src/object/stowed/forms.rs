@@ -28,9 +28,12 @@ impl<T: Serialize + DeserializeOwned + Send> Serialize for Stowed<T> {
             }
             Purpose::Foreign | Purpose::Storing => Extension(&self.bytes).serialize(out),
             Purpose::Renewing => {
-                let renewed = self.get().and_then(|value| Self::new(&value));
-                let renewed = renewed.map_err(|error| purpose::report(error.into()));
-                Extension(&renewed.as_ref().unwrap_or(self).bytes).serialize(out)
+                let (renewed, has_changed) = match self.get().and_then(|value| Self::new(&value)) {
+                    Ok(renewed) => (renewed.clone(), Ok(renewed != *self)),
+                    Err(error) => (self.clone(), Err(error.into())),
+                };
+                purpose::report(has_changed);
+                Extension(&renewed.bytes).serialize(out)
             }
         }
     }

@@ -133,9 +133,21 @@ impl<E: Topics> Publication<E> {
         }
     }
 
+    /// Does the work of [`Queue::visit_sheddable`](crate::Queue::visit_sheddable), instead of a delivery.
+    pub(crate) fn visit_sheddable(
+        &mut self,
+        registry: &Registry<E>,
+        visit: &mut dyn FnMut(Position),
+    ) {
+        // Kept until the end, because a reader may drop its subscription meanwhile.
+        self.ended = registry.sheddable();
+        for subscription in &self.ended {
+            subscription.with_buffer(|buffer| buffer.unread().for_each(&mut *visit));
+        }
+    }
+
     /// Does the work of [`Queue::shed_through`](crate::Queue::shed_through), instead of a delivery.
     pub(crate) fn shed_through(&mut self, registry: &Registry<E>, position: Position) {
-        // Kept until the end, because a reader may drop its subscription meanwhile.
         self.ended = registry.sheddable();
         let Deferred { tasks, batches, .. } = &mut self.deferred;
         for subscription in &self.ended {

@@ -211,14 +211,15 @@ impl<E: Topics> Queue<E> {
     /// Visits the position of each unread batch with events, in every [sheddable](Options::sheddable) subscription, even an ended one.
     ///
     /// With [`Queue::shed_through`], a publisher that knows the sizes of its publications can limit the memory of all buffers together.
-    /// `visit` runs while a buffer is locked, so it must not use the queue.
+    /// `visit` runs while a buffer is locked, so it must not use the queue. The result may hold the last reference to a subscription.
     ///
     /// # Complexity
     /// Proportional to the topics and the unread batches of all subscribers.
-    pub fn visit_sheddable(&self, mut visit: impl FnMut(Position)) {
-        for subscription in self.registry.sheddable() {
-            subscription.with_buffer(|buffer| buffer.unread().for_each(&mut visit));
-        }
+    pub fn visit_sheddable(&self, mut visit: impl FnMut(Position)) -> DeferredWakeups<E> {
+        let mut deferred = DeferredWakeups::of(Arc::default());
+        let publication = deferred.publication(Audience::All);
+        publication.visit_sheddable(&self.registry, &mut visit);
+        deferred
     }
 
     /// Empties the buffer of each [sheddable](Options::sheddable) subscription that has not received its events at or below `position`.

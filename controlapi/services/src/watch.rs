@@ -109,7 +109,9 @@ impl<P: Proposer<Changes<Orchestration>>> Watch for WatchService<P> {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let request = request.into_inner();
         let counted = request.entries.len();
-        let watch = entry::watch(request.entries)?.with_capacity(TRANSACTIONS_BEHIND_MAX);
+        let watch = entry::watch(request.entries)?
+            .with_capacity(TRANSACTIONS_BEHIND_MAX)
+            .limited_in_bytes();
         let counted = self.entries.count(counted)?;
         let resume_from = request
             .resume_from

@@ -169,11 +169,13 @@ impl<S: Schema> History<S> {
 
     /// Replaces the result of [`History::next_to_pack`], unless it was evicted meanwhile. The caller's clone keeps the objects alive, so
     /// none is dropped here.
-    pub(crate) fn replace(&mut self, changes: &Changes<S>, packed: Packed) {
+    pub(crate) fn replace(&mut self, changes: &Changes<S>, mut packed: Packed) {
         let is_same = |(_, oldest): &mut (Version, Changes<S>)| {
             Arc::ptr_eq(&oldest.shared(), &changes.shared())
         };
-        if let Some((version, _)) = self.entries.pop_front_if(is_same) {
+        if let Some((version, entry)) = self.entries.pop_front_if(is_same) {
+            // It may have been measured meanwhile.
+            packed.kept_len = entry.kept_len();
             self.packed.push_back((version, packed));
         }
     }

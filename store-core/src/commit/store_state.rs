@@ -32,7 +32,7 @@ use crate::commit::options::StoreOptions;
 use crate::commit::pipeline::Pipeline;
 use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
-use crate::commit::unread::Unread;
+use crate::commit::unread::{Note, Unread};
 use crate::commit::writer_lock::WriterLock;
 use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
@@ -168,6 +168,7 @@ impl<S: Schema> StoreState<S> {
     /// Delivers the news of a step. Leaves waking the tasks of watchers to `after`.
     fn tell_watchers(&self, after: &mut AfterStep<'_, S>, unread_bytes_max: Option<usize>) {
         let _running = Running::of(&*self.versions);
+        let mut note = None::<Note>;
         for news in after.effects.news.drain(..) {
             after.reached = Some(news.version);
             let at = Position::new(news.version.get());
@@ -182,19 +183,23 @@ impl<S: Schema> StoreState<S> {
                 Err(PublishError::Closed) => {}
                 Err(error) => unreachable!("versions ascend: {error}"),
             }
-            if let Some(bytes_max) = unread_bytes_max
-                && self.watchers.has_subscribers()
-                && let Some(old) =
-                    lock(&self.unread).note((at, news.bytes), &self.watchers, bytes_max)
-            {
-                after.deliveries.push(self.watchers.shed_through(old));
-            }
+            note = Some(match note {
+                None => (at..=at, news.bytes),
+                Some((earlier, bytes)) => (*earlier.start()..=at, bytes + news.bytes),
+            });
+        }
+        if let Some((bytes_max, note)) = unread_bytes_max.zip(note) {
+            let defer = |wakeups| after.deliveries.push(wakeups);
+            lock(&self.unread).note(note, &self.watchers, bytes_max, defer);
         }
     }
 
     /// Returns the size of the transactions that watchers have not read.
     pub(crate) fn unread_bytes(&self) -> usize {
-        lock(&self.unread).look(&self.watchers)
+        let mut after = self.after_step();
+        let mut unread = lock(&self.unread);
+        after.deliveries.push(unread.look(&self.watchers));
+        unread.bytes()
     }
 
     pub(crate) fn committed_version(&self) -> Version {

@@ -1,22 +1,28 @@
 //! Limits the transactions that watchers keep alive, in a store with a quota.
 //!
 //! Buffers share their objects, so a transaction counts once, however many watchers have not read it. Readers report nothing, which keeps
-//! receiving cheap. Instead, this module notes each delivered transaction, and looks into the buffers only when the notes exceed the limit.
+//! receiving cheap. Instead, this module notes each commit, and looks into the buffers only when the notes exceed the limit.
 //!
-//! The largest transaction does not count, so that a restore ends no watch.
+//! A group of transactions that commit together is one note, because no task of a watcher runs in between. The largest note does not
+//! count, so neither such a group nor a restore ends a watch.
 
-use watch_queue::{Position, Queue, Topics};
+use std::ops::RangeInclusive;
 
-/// The default limit: three times that of the transactions in flight. They may commit at once, and an update counts two objects.
+use watch_queue::{DeferredWakeups, Position, Queue, Topics};
+
+/// The default limit: three times that of the transactions in flight. They may commit in a burst, and an update counts two objects.
 pub(crate) const UNREAD_BYTES_MAX: usize = 96 << 20;
 
 /// The number of further notes after which those of read transactions are removed. They take 1 MiB.
 const NOTES_MAX: usize = 1 << 16;
 
-/// The transactions that watchers may not have read, oldest first, each with the size of its objects.
+/// The positions of a commit, and the size of its objects.
+pub(crate) type Note = (RangeInclusive<Position>, usize);
+
+/// The commits that watchers may not have read, oldest first.
 #[derive(Default)]
 pub(crate) struct Unread {
-    notes: Vec<(Position, usize)>,
+    notes: Vec<Note>,
     size: Size,
     /// The number of notes that the last look has left.
     confirmed: usize,
@@ -39,41 +45,49 @@ impl Size {
 }
 
 impl Unread {
-    /// Notes a delivered transaction. Returns a position if the watchers that have not read up to there must end.
+    /// Notes a delivered commit, and ends the watches that exceed the limit. Drop what `defer` gets after releasing all locks.
     pub(crate) fn note<E: Topics>(
         &mut self,
-        (at, bytes): (Position, usize),
+        note: Note,
         watchers: &Queue<E>,
         bytes_max: usize,
-    ) -> Option<Position> {
-        self.notes.push((at, bytes));
-        self.size.add(bytes);
+        mut defer: impl FnMut(DeferredWakeups<E>),
+    ) {
+        self.size.add(note.1);
+        self.notes.push(note);
         if !self.size.exceeds(bytes_max) && self.notes.len() < self.confirmed + NOTES_MAX {
-            return None;
+            return;
         }
-        self.look(watchers);
+        defer(self.look(watchers));
         // An eighth stays free, so that the next look is not due at once.
         let mut size = Size::default();
         let too_old = self.notes.iter().rposition(|(_, bytes)| {
             size.add(*bytes);
             size.exceeds(bytes_max - bytes_max / 8)
-        })?;
-        let (through, _) = self.notes.drain(..=too_old).next_back()?;
-        self.recount();
-        Some(through)
+        });
+        if let Some(too_old) = too_old {
+            defer(watchers.shed_through(*self.notes[too_old].0.end()));
+            self.notes.drain(..=too_old);
+            self.recount();
+        }
     }
 
-    /// Forgets the transactions that no buffer has. Returns the size of the others.
-    pub(crate) fn look<E: Topics>(&mut self, watchers: &Queue<E>) -> usize {
+    /// Forgets the commits that no buffer has.
+    pub(crate) fn look<E: Topics>(&mut self, watchers: &Queue<E>) -> DeferredWakeups<E> {
         let mut is_unread = vec![false; self.notes.len()];
-        watchers.visit_sheddable(|unread| {
-            if let Ok(found) = self.notes.binary_search_by_key(&unread, |(at, _)| *at) {
-                is_unread[found] = true;
+        let deferred = watchers.visit_sheddable(|unread| {
+            let found = self.notes.partition_point(|(at, _)| *at.end() < unread);
+            if let Some((at, _)) = self.notes.get(found) {
+                is_unread[found] |= at.contains(&unread);
             }
         });
         let mut is_unread = is_unread.into_iter();
         self.notes.retain(|_| is_unread.next() == Some(true));
         self.recount();
+        deferred
+    }
+
+    pub(crate) const fn bytes(&self) -> usize {
         self.size.sum
     }
 

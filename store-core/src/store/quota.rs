@@ -50,12 +50,14 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Limits the transactions that all watchers together have not read, while the store has a quota. Default: 96 MiB.
     ///
-    /// A transaction counts once, with the encoded size of all its old and new objects. The largest one does not count, so a restore ends no
-    /// watch. Above seven eighths of the limit, the watches with the oldest unread transactions may end with
-    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), and lose their buffers; `follow` then continues by itself.
+    /// A transaction counts once, with the encoded size of all its old and new objects; a deleted object counts as both. Transactions that
+    /// commit together count as one. The largest one does not count, so a restore ends no watch.
     ///
-    /// Choose at least twice [`in_flight_bytes_max`](crate::StoreOptions::in_flight_bytes_max), because that much can commit before any
-    /// watcher runs. A watch [with a capacity of its own](crate::Watch::with_capacity) is exempt.
+    /// Above seven eighths of the limit, the watches with the oldest unread transactions may end with
+    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), however little they keep themselves. They lose their buffers, and `follow` continues by
+    /// itself. A watch [with a capacity of its own](crate::Watch::with_capacity) is exempt.
+    ///
+    /// Choose at least twice [`in_flight_bytes_max`](crate::StoreOptions::in_flight_bytes_max), because that much can commit in a burst.
     pub fn set_unread_bytes_max(&self, bytes: usize) {
         self.shared().pipeline().unread_bytes_max = bytes;
     }

@@ -3,12 +3,14 @@
 use std::sync::{Arc, Weak};
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Journal, JournalOptions, Loopback, LoopbackOptions};
+use proposer::{Applied, Journal, JournalOptions, Loopback, LoopbackOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Followed, Meta, NoBatch, Object, Query, Read as _, Store, StoreOptions, Subscription, Version,
     Watch, WatchEnd, schema,
 };
+
+use crate::support::manual::Manual;
 
 const KIB: usize = 1 << 10;
 /// The limit of the store's history, and that of the log's.
@@ -165,6 +167,22 @@ fn neither_one_large_transaction_nor_the_traffic_of_others_ends_a_watch() {
         versions
     );
     assert_eq!(observed.store.unread_bytes(), Some(0));
+}
+
+/// The task of a watcher cannot run between them.
+#[test]
+fn transactions_that_commit_together_count_as_one() {
+    let log = Manual::new();
+    let store = Observed::on(log.clone()).store;
+    log.join(true);
+    let mut changes = store.watch(Watch::everything());
+    let write = |id| {
+        let (meta, text) = (Meta::default(), "x".repeat(UNREAD));
+        store.submit(|tx| tx.create(Note { id, meta, text }))
+    };
+    let _pending = [1, 2, 3].map(write);
+    assert_eq!(log.commit_together(3), Applied::Accepted);
+    assert!((0..3).all(|_| changes.try_recv().is_ok()));
 }
 
 #[test]

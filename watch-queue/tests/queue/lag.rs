@@ -1,6 +1,6 @@
 //! Lag: what happens to a subscriber whose buffer is full.
 
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::thread;
 
 use watch_queue::{Lag, Options, Position, Queue, Subscriber, TopicSet};
@@ -258,7 +258,7 @@ fn shedding_empties_the_buffers_that_are_behind_and_reports_where_to_resume() {
     assert_recv!(started, 10, ["a"]);
     let unread = || {
         let mut all = Vec::new();
-        queue.visit_sheddable(|at| all.push(at.get()));
+        drop(queue.visit_sheddable(|at| all.push(at.get())));
         all.sort_unstable();
         all
     };
@@ -271,4 +271,23 @@ fn shedding_empties_the_buffers_that_are_behind_and_reports_where_to_resume() {
     assert_lagged!(ended, 5);
     assert_recv!(later, 30, ["c"]);
     assert_recv!(exempt, 10, ["a"]);
+}
+
+/// A predicate's `Drop` may take the publisher's locks.
+#[test]
+fn a_visit_drops_no_predicate_before_its_result() {
+    let (queue, captured) = (Queue::new(), Arc::new(()));
+    let mut subscribers = (0..2)
+        .map(|_| {
+            let captured = Arc::clone(&captured);
+            let options = Options::new().filter(move |_: &Event| Arc::strong_count(&captured) > 0);
+            queue.subscribe([1], options.sheddable())
+        })
+        .collect::<Vec<_>>();
+    publish(&queue, 1, [event("a", [1])]);
+    let deferred = queue.visit_sheddable(|_| {});
+    subscribers.clear();
+    assert_eq!(Arc::strong_count(&captured), 3);
+    drop(deferred);
+    assert_eq!(Arc::strong_count(&captured), 1);
 }

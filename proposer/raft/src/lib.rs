@@ -2,6 +2,8 @@
 //! [A job queue]: crate::job_queue
 //! [Recovery]: crate#in-the-repository
 //! [Operating a service]: crate#in-the-repository
+//! [leap]: crate#in-the-repository
+//! [forcing]: RaftBuilder::force_new_cluster_from
 //! [`Authority`]: Authority
 //! [`InProcess`]: InProcess
 //! [`Key`]: Key
@@ -44,6 +46,7 @@
 //!
 //! This reference lacks these files, which the repository has:
 //!
+//! - `docs/formats.md`
 //! - `docs/recovery.md`
 //! - `proposer/raft/examples/three_members/main.rs`
 //! - `store-core/guides/changing_a_table.md`

@@ -40,6 +40,7 @@
 //!
 //! - `docs/ARCHITECTURE.md`
 //! - `docs/limits.md`
+//! - `docs/metrics.md`
 //! - `store-core/inspect/page/mirror.js`
 //! - `store-core/service/guides/operator.md`
 //! - `store-core/statehouse/examples/jobs/main.rs`
@@ -58,11 +59,15 @@ pub mod prelude;
 /// [limits]: crate#in-the-repository
 /// [rule]: crate#in-the-repository
 /// [Large objects]: crate::store::guides::large_objects
+/// [metric]: crate#in-the-repository
+/// [Unreadable objects]: crate::store::guides::changing_a_table#unreadable-objects
 /// [Changing a table]: crate::store::guides::changing_a_table
 ///
 #[doc = include_str!("../guides/operating.md")]
 pub mod operating {}
 
+/// [backups]: crate::operating#backups
+/// [rule for a force]: crate::operating#forcing-a-new-cluster
 /// [Choosing a quota]: crate::operating#choosing-a-quota
 ///
 #[doc = include_str!("../guides/kubernetes.md")]

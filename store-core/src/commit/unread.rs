@@ -13,7 +13,7 @@ use watch_queue::{DeferredWakeups, Position, Queue, Topics};
 /// The default limit: three times that of the transactions in flight. They may commit in a burst, and an update counts two objects.
 pub(crate) const UNREAD_BYTES_MAX: usize = 96 << 20;
 
-/// The number of further notes after which those of read transactions are removed. They take 1 MiB.
+/// The number of further notes after which the notes of read transactions are removed. They take 2 MiB.
 const NOTES_MAX: usize = 1 << 16;
 
 /// The positions of a commit, and the size of its objects.

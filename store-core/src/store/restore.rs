@@ -211,9 +211,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         };
         let mut changes = Changes::from(self.view().tables().0.difference_to(tables));
         let (usage, size) = (self.shared().pipeline().usage(), &self.shared().size);
-        if let Some(reason) = usage
-            .zip(size.measure(&mut changes))
-            .and_then(|(usage, growth)| usage.refusal(&changes, growth))
+        if let Some(usage) = usage
+            && let Some(growth) = size.measure(&mut changes)
+            && let Some(reason) = usage.refusal(&changes, growth)
         {
             return Err(TransactionError::Aborted(reason));
         }

@@ -7,8 +7,9 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
-use std::{fmt, process, thread};
+use std::{fmt, thread};
 
+use proposer::process::Process;
 use proposer::threads;
 use store_core::{Schema, Store};
 
@@ -40,8 +41,8 @@ pub struct AdminServer {
     /// The listening thread has only a weak reference.
     answerer: Option<Arc<Answerer>>,
     running: Arc<Running>,
-    /// The ID of the process that listens. A forked child must leave its socket alone.
-    process: u32,
+    /// The process that listens. A forked child must leave its socket alone.
+    process: Process,
 }
 
 /// Counts the commands that have no answer yet.
@@ -95,7 +96,7 @@ impl AdminServer {
             inode: fs::symlink_metadata(path)?.ino(),
             answerer: Some(answerer),
             running: Arc::default(),
-            process: process::id(),
+            process: Process::current(),
         };
         let running = Arc::clone(&server.running);
         let thread = threads::builder("admin").spawn(move || accept(&listener, &weak, &running));
@@ -105,7 +106,7 @@ impl AdminServer {
 
 impl Drop for AdminServer {
     fn drop(&mut self) {
-        if self.process != process::id() {
+        if self.process.check().is_err() {
             return;
         }
         self.running.await_end();

@@ -142,8 +142,11 @@ async fn objects_at_the_limit_are_deleted_in_every_way_after_their_table_has_gro
 
 async fn expire_until(store: &Store<Next>, left: usize) {
     let deleted = async {
-        while store.view().len::<Note>() > left {
-            store.wait_for(store.view().version().next()).await.unwrap();
+        // One snapshot, because the last deletion may commit between two.
+        while let view = store.view()
+            && view.len::<Note>() > left
+        {
+            store.wait_for(view.version().next()).await.unwrap();
         }
     };
     tokio::select! {

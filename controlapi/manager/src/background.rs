@@ -3,11 +3,10 @@
 use std::fmt::Display;
 use std::future::pending;
 use std::io;
-use std::mem::replace;
 use std::time::Duration;
 
 use control_rpc::blocking;
-use store_core::{Store, Version, WriteTx};
+use store_core::{Store, WriteTx};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -59,16 +58,11 @@ where
 ///
 /// The process shrinks only in part: the allocator cannot return pages that freed objects share with the encoded history and log entries.
 pub async fn free_memory(store: Store<Orchestration>) {
-    let mut packed = Version::ZERO;
     loop {
         let old = store.view().version();
         sleep(PACK_AFTER).await;
-        if replace(&mut packed, old) != old {
-            blocking(|| {
-                store.pack_history(old);
-                store.collect();
-            });
-        }
+        // Also without a new version, because the log may have held some objects last time.
+        blocking(|| store.pack_history(old));
     }
 }
 

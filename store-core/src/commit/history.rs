@@ -33,13 +33,13 @@ pub(crate) enum After<S: Schema> {
     /// The first ones, because all would be too large.
     Part(Vec<Past<S>>),
     /// The first ones, which are packed.
-    First(Vec<(Position, Packed)>),
+    First(Vec<(Position, Packed<S>)>),
 }
 
 /// Consecutive committed transactions of one epoch, up to the newest.
 pub(crate) struct History<S: Schema> {
     /// The older transactions. `entries` follow them.
-    packed: VecDeque<(Version, Packed)>,
+    packed: VecDeque<(Version, Packed<S>)>,
     entries: VecDeque<(Version, Changes<S>)>,
     /// The version before the first entry.
     start: Version,
@@ -84,7 +84,7 @@ impl<S: Schema> History<S> {
         while let Some((_, changes)) = self.entries.pop_front() {
             forgotten.push(changes);
         }
-        self.packed.clear();
+        forgotten.extend(self.packed.drain(..).map(|(_, it)| it.into_objects()));
         (self.changes, self.bytes) = (0, 0);
         (self.start, self.epoch) = (version, epoch);
     }
@@ -120,9 +120,10 @@ impl<S: Schema> History<S> {
         self.entries.push_back((version, changes));
         while self.is_too_long() {
             if let Some((version, packed)) = self.packed.pop_front() {
-                self.changes -= packed.changes;
+                self.changes -= packed.changes();
                 self.bytes -= packed.kept_len;
                 self.start = version;
+                forgotten.push(packed.into_objects());
             } else if let Some((version, changes)) = self.entries.pop_front() {
                 self.changes -= changes.len();
                 self.bytes -= changes.kept_len();
@@ -169,7 +170,7 @@ impl<S: Schema> History<S> {
 
     /// Replaces the result of [`History::next_to_pack`], unless it was evicted meanwhile. The caller's clone keeps the objects alive, so
     /// none is dropped here.
-    pub(crate) fn replace(&mut self, changes: &Changes<S>, mut packed: Packed) {
+    pub(crate) fn replace(&mut self, changes: &Changes<S>, mut packed: Packed<S>) {
         let is_same = |(_, oldest): &mut (Version, Changes<S>)| {
             Arc::ptr_eq(&oldest.shared(), &changes.shared())
         };
@@ -212,7 +213,7 @@ impl<S: Schema> History<S> {
                 let version = *version;
                 first.push((Position { epoch, version }, packed.clone()));
                 bytes += packed.kept_len;
-                if bytes >= PART_BYTES {
+                if bytes >= PART_BYTES.min(bytes_max) {
                     break;
                 }
             }

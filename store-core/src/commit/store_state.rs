@@ -29,6 +29,7 @@ pub(crate) use self::admission::{Locked, Turn};
 use crate::commit::effects::{AfterStep, Effects};
 use crate::commit::integrity::Integrity;
 use crate::commit::options::StoreOptions;
+use crate::commit::packed::Packer;
 use crate::commit::pipeline::Pipeline;
 use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
@@ -69,6 +70,8 @@ pub(crate) struct StoreState<S: Schema> {
     pub(crate) watchers: Queue<Event<S>>,
     /// Locked alone or under `committing`, and before the locks of the queue.
     unread: Mutex<Unread>,
+    /// Locked before all others.
+    pub(crate) packer: Mutex<Packer<S>>,
     relay: Arc<Relay>,
     /// Changed only under `committing`.
     pub(crate) size: Arc<StateSize>,
@@ -102,6 +105,7 @@ impl<S: Schema> StoreState<S> {
             standing: Standing::default(),
             watchers: Queue::new(),
             unread: Mutex::new(Unread::default()),
+            packer: Mutex::new(Packer::new()),
             relay: Arc::default(),
             unchecked,
             is_opening: AtomicBool::new(true),

@@ -124,6 +124,7 @@ pub struct KindDef<S: Schema> {
     pub(crate) key_text: fn(&S::Any) -> String,
     /// Whether the second object has the same kind and primary key as the first.
     pub(crate) has_key_of: fn(&S::Any, &S::Any) -> bool,
+    pub(crate) allocation: fn(&S::Any) -> Allocation,
     pub(crate) check_and_keep: fn(&S::Any) -> Result<Measurement, RuleError>,
     pub(crate) is_kept: fn(&S::Any) -> bool,
     pub(crate) forget: fn(&S::Any),
@@ -139,6 +140,24 @@ pub struct KindDef<S: Schema> {
     pub(crate) read_ahead: fn(&S::Any, Part),
     pub(crate) read_ahead_of_change: fn(&Tables<S>, &S::Any, Stage),
     pub(crate) decode: fn(u32, &[u8]) -> Result<S::Any, DecodeError>,
+}
+
+/// How an object is in memory.
+pub(crate) struct Allocation {
+    pub(crate) address: usize,
+    pub(crate) references: usize,
+    /// Whether its fields can have memory of their own.
+    pub(crate) owns_memory: bool,
+}
+
+impl Allocation {
+    fn of<O>(object: &Arc<O>) -> Self {
+        Self {
+            address: Arc::as_ptr(object).addr(),
+            references: Arc::strong_count(object),
+            owns_memory: std::mem::needs_drop::<O>(),
+        }
+    }
 }
 
 impl<S: Schema> KindDef<S> {
@@ -199,6 +218,7 @@ impl<S: Schema> KindDef<S> {
             has_key_of: |object, other| {
                 O::unwrap(other).is_some_and(|other| other.key() == typed::<S, O>(object).key())
             },
+            allocation: |object| Allocation::of(typed::<S, O>(object)),
             check_and_keep: |object| kept::check_and_keep(typed::<S, O>(object)),
             is_kept: |object| kept::has(typed::<S, O>(object)),
             forget: |object| kept::forget(typed::<S, O>(object)),

@@ -2,7 +2,6 @@
 
 use proposer::{Proposer, Version};
 
-use crate::commit::packed::Packed;
 use crate::object::error::CreateError;
 use crate::object::index::Index;
 use crate::object::key::Key;
@@ -10,6 +9,7 @@ use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::kind::Kind;
 use crate::store::Store;
+use crate::wait::sync::lock;
 
 /// # Indexes and memory
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
@@ -65,22 +65,27 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.inner.shared.collect();
     }
 
-    /// Encodes the history in memory up to a version, which frees the deleted and replaced objects in it.
+    /// Encodes the deleted and replaced objects in the history up to a version, which frees them. Includes [`Store::collect`].
     ///
     /// Watches that resume receive the same events as before, but have to decode them. A server can call this every few seconds, with the
     /// version that it had at the previous call.
     ///
-    /// It stores the old and the new object of each update. So it saves memory only for objects that take more than twice their encoded size.
+    /// Each object is encoded at most once, and only when nothing else keeps it, such as a snapshot, a watch or the log. Objects with
+    /// stowed fields, and those without strings or collections, would not shrink, and stay as they are. Each change takes about 50 bytes
+    /// more.
     ///
     /// # Blocking
     /// Encodes on this thread. Writers do not wait for that.
     pub fn pack_history(&self, through: Version) {
+        let mut packer = lock(&self.shared().packer);
         loop {
             let Some(changes) = self.shared().pipeline().history.next_to_pack(through) else {
-                return;
+                break;
             };
-            let packed = Packed::of(&changes);
-            self.shared().pipeline().history.replace(&changes, packed);
+            let entry = packer.pack(&changes);
+            self.shared().pipeline().history.replace(&changes, entry);
         }
+        self.collect();
+        packer.encode_removed();
     }
 }

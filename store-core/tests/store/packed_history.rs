@@ -2,10 +2,12 @@
 
 use std::iter::from_fn;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use crate::support::*;
 use proposer::{HistoryError, Loopback, LoopbackOptions};
-use store_core::{Read as _, Store, StoreOptions, Version, Watch};
+use serde::{Deserialize, Serialize};
+use store_core::{Meta, Object, Read as _, Store, StoreOptions, Stowed, Version, Watch, schema};
 
 /// Returns a store whose log keeps nothing, after a job was created, updated and deleted a hundred times.
 fn busy(history_changes_max: usize) -> (Store<Runner>, std::sync::Weak<Job>) {
@@ -69,4 +71,57 @@ fn packed_transactions_are_evicted_and_followed_by_live_ones() {
         past(&store, 290),
         Err(HistoryError::Compacted { .. })
     ));
+}
+
+/// It stored each object twice, also those that the state or a snapshot still had.
+#[test]
+fn an_object_is_encoded_once_and_only_if_that_frees_it() {
+    static ENCODED: AtomicUsize = AtomicUsize::new(0);
+
+    fn count<S: serde::Serializer>(text: &str, out: S) -> Result<S::Ok, S::Error> {
+        ENCODED.fetch_add(1, Relaxed);
+        text.serialize(out)
+    }
+
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+    struct Note {
+        #[key]
+        id: u64,
+        meta: Meta,
+        #[serde(serialize_with = "count")]
+        text: String,
+        stowed: Option<Stowed<String>>,
+    }
+    schema! { struct Notes { Note } }
+
+    let store = Store::<Notes>::new(Loopback::with(LoopbackOptions {
+        history_entries_max: 0,
+        ..LoopbackOptions::default()
+    }))
+    .unwrap();
+    let write = |stowed: Option<Stowed<String>>| {
+        let note = Note {
+            stowed,
+            ..Note::default()
+        };
+        Arc::downgrade(&store.update(|tx| tx.upsert(note.clone())).unwrap().value)
+    };
+    let pack = || {
+        let before = ENCODED.load(Relaxed);
+        store.pack_history(store.view().version());
+        ENCODED.load(Relaxed) - before
+    };
+    let written = [write(None), write(None), write(None)];
+    let alive = || written.each_ref().map(|it| it.strong_count() > 0);
+    assert_eq!((pack(), alive()), (2, [false, false, true]));
+
+    let view = store.view();
+    let stowed = write(Some(Stowed::default()));
+    assert_eq!((pack(), alive()), (0, [false, false, true]));
+    drop(view);
+    assert_eq!((pack(), alive()), (1, [false; 3]));
+
+    write(None);
+    pack();
+    assert_eq!((stowed.strong_count(), pack()), (1, 0));
 }

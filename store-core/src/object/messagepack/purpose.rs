@@ -15,12 +15,15 @@ pub(in crate::object) enum Purpose {
     Storing,
     /// Like `Storing`, but each value is decoded and stowed again.
     Renewing,
+    /// Like `Storing`, and each value says that it exists.
+    Searching,
 }
 
 thread_local! {
     static PURPOSE: Cell<Purpose> = const { Cell::new(Purpose::Foreign) };
     /// Whether renewing has changed a value so far, or why the first one could not be read.
     static HAS_CHANGED: RefCell<Result<bool, DecodeError>> = const { RefCell::new(Ok(false)) };
+    static IS_FOUND: Cell<bool> = const { Cell::new(false) };
 }
 
 pub(in crate::object) fn current() -> Purpose {
@@ -31,7 +34,7 @@ pub(in crate::object) fn current() -> Purpose {
 #[inline]
 pub(in crate::object) fn storing<R>(work: impl FnOnce() -> R) -> R {
     match current() {
-        Purpose::Renewing => with(Purpose::Renewing, work),
+        kept @ (Purpose::Renewing | Purpose::Searching) => with(kept, work),
         Purpose::Foreign | Purpose::Storing => with(Purpose::Storing, work),
     }
 }
@@ -53,6 +56,17 @@ pub(in crate::object) fn report(has_changed: Result<bool, DecodeError>) {
             *all = has_changed.map(|own| earlier || own);
         }
     });
+}
+
+/// Runs an encoder, and returns whether it has met a stowed value.
+pub(crate) fn meets_stowed(encode: impl FnOnce()) -> bool {
+    IS_FOUND.set(false);
+    with(Purpose::Searching, encode);
+    IS_FOUND.get()
+}
+
+pub(in crate::object) fn report_found() {
+    IS_FOUND.set(true);
 }
 
 #[inline]

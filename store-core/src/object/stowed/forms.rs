@@ -27,6 +27,10 @@ impl<T: Serialize + DeserializeOwned + Send> Serialize for Stowed<T> {
                 self.get().map_err(ser::Error::custom)?.serialize(out)
             }
             Purpose::Foreign | Purpose::Storing => Extension(&self.bytes).serialize(out),
+            Purpose::Searching => {
+                purpose::report_found();
+                Extension(&self.bytes).serialize(out)
+            }
             Purpose::Renewing => {
                 let (renewed, has_changed) = match self.get().and_then(|value| Self::new(&value)) {
                     Ok(renewed) => (renewed.clone(), Ok(renewed != *self)),

@@ -42,6 +42,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     });
     let encoding = encoding(options);
     let older = options.format.map(|_| decode_older(&options.older));
+    let tombstone = options.tombstone.map(|()| tombstone(declaration));
     let key_field = key.ident.as_ref().map(|name| stored_name(name, &key.attrs));
     let (key, key_type) = (&key.ident, key_type::borrowed(&key.ty));
     let meta_type = at(declaration.meta.ty.span());
@@ -96,6 +97,8 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             }
 
             #older
+
+            #tombstone
         }
 
         #expires
@@ -141,6 +144,21 @@ fn encoding(options: &Options) -> TokenStream {
 
         fn encoded_len(&self) -> usize {
             __store::messagepack::#module encoded_len(self)
+        }
+    }
+}
+
+fn tombstone(Declaration { name, key, .. }: &Declaration<'_>) -> TokenStream {
+    let default = quote_spanned!(at(name.span())=> <#name as ::std::default::Default>::default());
+    let (key, span) = (&key.ident, at(key.ty.span()));
+    let copy =
+        quote_spanned!(span=> ::std::clone::Clone::clone_from(&mut tombstone.#key, &self.#key));
+    quote! {
+        fn tombstone(&self) -> ::std::option::Option<Self> {
+            let mut tombstone = #default;
+            #copy;
+            __store::Object::set_meta(&mut tombstone, __store::Meta::default());
+            ::std::option::Option::Some(tombstone)
         }
     }
 }

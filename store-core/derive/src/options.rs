@@ -20,6 +20,8 @@ pub(crate) struct Options {
     pub(crate) exact: Option<()>,
     /// Whether values are stored in the form that they have in JSON.
     pub(crate) readable: Option<()>,
+    /// Whether the log may store a deleted object as the default one with its key.
+    pub(crate) tombstone: Option<()>,
     /// Only for the receipts of `store-service`, so errors do not list it.
     pub(crate) outside_quota: Option<()>,
 }
@@ -39,7 +41,7 @@ impl Parse for Older {
     }
 }
 
-const ALL: &str = "`table = \"name\"`, `index = CONSTANT`, `format = NUMBER`, `older(NUMBER = Type)`, `readable` and `exact`";
+const ALL: &str = "`table = \"name\"`, `index = CONSTANT`, `format = NUMBER`, `older(NUMBER = Type)`, `readable`, `exact` and `tombstone`";
 
 impl Options {
     /// Reads the options of a struct.
@@ -88,6 +90,8 @@ impl Options {
             set_flag(&mut self.exact, "exact", option)
         } else if option.path.is_ident("readable") {
             set_flag(&mut self.readable, "readable", option)
+        } else if option.path.is_ident("tombstone") {
+            set_flag(&mut self.tombstone, "tombstone", option)
         } else if option.path.is_ident("outside_quota") {
             set_flag(&mut self.outside_quota, "outside_quota", option)
         } else {

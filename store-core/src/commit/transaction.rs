@@ -164,12 +164,18 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         if let Some(reason) = over_quota {
             return Pending::aborted(reason);
         }
-        let proposal = pipeline.sequence(id, self.epoch, tables, changes, growth, &ticket);
+        let mut proposal = pipeline.sequence(id, self.epoch, tables, changes, growth, &ticket);
         drop(pipeline);
         let position = LogPosition::of(&proposal);
         let drop_on_panic = DropOnPanic { shared, id };
+        // The objects that a restore deletes need not take memory, or count towards its limit. No watch resumes across it.
+        if self.epoch.is_some()
+            && proposal.payload.are_large()
+            && let Some(payload) = proposal.payload.shortened()
+        {
+            proposal.payload = payload;
+        }
         let mut taken = self.proposer.propose(proposal);
-        // The objects that a restore deletes need not count towards its limit. No watch resumes across it.
         if let Err(refused) = &taken
             && matches!(refused.reason, AbortReason::TooLarge { .. })
             && let Some(epoch) = self.epoch

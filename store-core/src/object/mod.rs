@@ -197,9 +197,9 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
 
     /// Returns an object with the same key and otherwise as little as possible.
     ///
-    /// On a full disk, the log stores it in place of a deleted object, so that a deletion always fits. It must differ from every
-    /// stored object; leaving out [`Object::meta`] is enough. The default implementation returns `None`: the log always stores
-    /// the whole object, so on a full disk the deletion of a large one may fail. `#[derive(Object)]` keeps that default.
+    /// On a full disk and in a large restore, the log stores it in place of a deleted object. It must differ from every stored object;
+    /// leaving out [`Object::meta`] is enough. The default implementation returns `None`: the log always stores the whole object, so on
+    /// a full disk the deletion of a large one may fail. The derive implements it with `#[object(tombstone)]`.
     fn tombstone(&self) -> Option<Self> {
         None
     }

@@ -40,6 +40,8 @@ struct InTransit {
     added: Option<Growth>,
     /// One for each decoded change, if any has one.
     originals: Vec<Option<Arc<Original>>>,
+    /// By how much the deleted objects are larger than their tombstones in these changes.
+    omitted_len: usize,
 }
 
 impl<S: Schema> Changes<S> {
@@ -185,7 +187,8 @@ impl<S: Schema> Payload for Changes<S> {
 
     fn grows(&self) -> bool {
         let of = |object: &S::Any| S::encoded_change_len(&Event::Created(object.clone()));
-        let (mut before, mut after) = (0, 0);
+        let mut before = self.in_transit.as_ref().map_or(0, |it| it.omitted_len);
+        let mut after = 0;
         for event in self.iter() {
             match event {
                 Event::Created(new) => after += of(new),
@@ -215,16 +218,24 @@ impl<S: Schema> Payload for Changes<S> {
                 let kind = kind_of::<S>(old);
                 let tombstone = (kind.tombstone)(old).filter(|short| (kind.has_key_of)(old, short));
                 let short = tombstone.map(Event::Deleted);
-                short.filter(|short| read_back::checked_len(short).is_ok())
+                short.filter(read_back::is_decodable)
             }
             Event::Created(_) | Event::Updated { .. } => None,
         };
-        let mut events = Vec::with_capacity(self.len());
+        let (mut events, mut has_tombstone) = (Vec::with_capacity(self.len()), false);
         for event in self.iter() {
-            events.push(shorten(event).unwrap_or_else(|| event.clone()));
+            let short = shorten(event);
+            has_tombstone |= short.is_some();
+            events.push(short.unwrap_or_else(|| event.clone()));
         }
-        let short = Self::from(events);
-        (short.encoded_len < self.encoded_len).then_some(short)
+        if !has_tombstone {
+            return None;
+        }
+        let mut short = Self::from(events);
+        let omitted_len = self.encoded_len.saturating_sub(short.encoded_len);
+        short.in_transit().omitted_len = omitted_len;
+        short.removed_len = self.removed_len.saturating_sub(omitted_len);
+        (omitted_len > 0).then_some(short)
     }
 
     fn encode(&self, out: &mut Vec<u8>) {

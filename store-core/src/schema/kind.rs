@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 use std::{fmt, mem};
 
-use proposer::DecodeError;
+use proposer::{DecodeError, Version};
 
 use crate::engine::read_ahead::{self, Part, Stage};
 use crate::engine::{Share, Table, TableDef};
@@ -234,8 +234,14 @@ impl<S: Schema> KindDef<S> {
             tombstone: |object| Some(O::wrap(Arc::new(typed::<S, O>(object).tombstone()?))),
             is_tombstone: |object| {
                 let object = &**typed::<S, O>(object);
-                let tombstone = object.tombstone();
-                tombstone.is_some_and(|tombstone| encoded(&tombstone) == encoded(object))
+                // A struct's default value may differ between calls, and between releases.
+                object.tombstone().is_some_and(|tombstone| {
+                    if O::IS_DERIVED {
+                        object.meta().version == Version::ZERO
+                    } else {
+                        encoded(&tombstone) == encoded(object)
+                    }
+                })
             },
             encode: |object, out| kept::encode(typed::<S, O>(object), out),
             content_hash: |object| typed::<S, O>(object).content_hash(),

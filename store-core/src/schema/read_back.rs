@@ -119,6 +119,14 @@ pub(crate) fn checked_len<S: Schema>(change: &Event<S>) -> Result<usize, RuleErr
     })
 }
 
+/// Whether replicas can decode a change. It does not trust an exact kind, whose promise is only about the objects that were written.
+pub(crate) fn is_decodable<S: Schema>(change: &Event<S>) -> bool {
+    let decoded = refusing::<S, _>(change.object(), "cannot be logged", || {
+        with_buffer(|out| decode(encode(change, out), change).map(drop))
+    });
+    decoded.is_ok()
+}
+
 /// Appends the record of an object to a saved state.
 ///
 /// # Errors

@@ -7,7 +7,8 @@ use proposer::{
     AbortReason, Applied, Change, Follower, HistoryError, Journal, JournalOptions, Key, Loopback,
     Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Version,
 };
-use store_core::{Changes, Read as _, Store};
+use serde::{Deserialize, Serialize};
+use store_core::{Changes, Event, Kind, Meta, Object, Read as _, Store, Watch, schema};
 
 use crate::support::manual::Manual;
 use crate::support::{Job, Runner, create, job, store};
@@ -176,4 +177,82 @@ fn a_damaged_saved_state_gets_advice() {
         error.to_string().ends_with(proposer::log::SALVAGE_ADVICE),
         "{error}"
     );
+}
+
+/// The entry had each deleted object, and a follower decoded a second copy of it.
+#[test]
+fn a_large_restore_logs_tombstones_and_watches_get_the_whole_objects() {
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+    #[object(tombstone)]
+    struct Note {
+        #[key]
+        name: String,
+        meta: Meta,
+        text: String,
+    }
+    schema! { struct Notes { Note } }
+
+    const TEXT_BYTES: usize = 1 << 20;
+    let (log, other) = (Arc::new(Loopback::new()), Manual::new());
+    let leader = Store::<Notes>::new(Arc::clone(&log)).unwrap();
+    let follower = Store::<Notes>::new(other.clone()).unwrap();
+    let write = |name: usize| {
+        let (name, meta, text) = (name.to_string(), Meta::default(), "x".repeat(TEXT_BYTES));
+        let note = Note { name, meta, text };
+        leader.update(|tx| tx.create(note.clone())).unwrap();
+    };
+    let (mut backup, mut state) = (Vec::new(), Vec::new());
+    write(0);
+    leader.save(&mut backup).unwrap();
+    leader.update(|tx| tx.delete::<Note>("0")).unwrap();
+    (1..20).for_each(write);
+    let before = leader.save(&mut state).unwrap();
+    other.replica().restore(&mut &*state).unwrap();
+
+    let watches = [&leader, &follower].map(|store| store.watch(Watch::everything()));
+    let version = leader.restore(&*backup).unwrap();
+    let entry = log
+        .changes_between(before.version, version)
+        .unwrap()
+        .remove(0);
+    assert!(entry.payload.encoded_len() < TEXT_BYTES + 10_000);
+    assert!(!entry.payload.grows(), "a full disk would refuse it");
+    let id = ProposalId {
+        term: before.term,
+        incarnation: before.incarnation,
+        version,
+    };
+    let (epoch, payload) = (entry.epoch, entry.payload);
+    let applied = other.replica().apply(Proposal { id, epoch, payload });
+    assert_eq!(applied, Applied::Accepted);
+    for mut watch in watches {
+        let batch = watch.recv().unwrap();
+        let objects = batch.iter().filter_map(|it| Note::unwrap(it.object()));
+        let sizes: Vec<_> = objects.map(|note| note.text.len()).collect();
+        assert_eq!(sizes, [TEXT_BYTES; 20]);
+    }
+    assert_eq!(follower.view().digest(), leader.view().digest());
+}
+
+#[test]
+fn a_tombstone_that_cannot_be_decoded_is_not_logged_even_for_an_exact_table() {
+    fn not_empty<'de, D: serde::Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+        let text = Some(String::deserialize(from)?).filter(|text| !text.is_empty());
+        text.ok_or_else(|| serde::de::Error::custom("it is empty"))
+    }
+
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+    #[object(exact, tombstone)]
+    struct Note {
+        #[key]
+        id: u64,
+        meta: Meta,
+        #[serde(deserialize_with = "not_empty")]
+        text: String,
+    }
+    schema! { struct Notes { Note } }
+
+    let (id, meta, text) = (1, Meta::default(), "x".repeat(100));
+    let deletion = Event::<Notes>::Deleted(Kind::<Notes>::wrap(Arc::new(Note { id, meta, text })));
+    assert!(Changes::from(vec![deletion]).shortened().is_none());
 }

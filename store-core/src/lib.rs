@@ -99,6 +99,8 @@ pub mod plumbing;
 pub mod offline;
 
 pub use commit::base_of::BaseOf;
+#[doc(hidden)]
+pub use commit::loan::Loan;
 pub use commit::options::StoreOptions;
 pub use commit::portion::Deleted;
 #[doc(hidden)]

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::StatusCode;
 use serde::Serialize;
 use serde_json::json;
 use store_core::{
@@ -50,6 +51,8 @@ pub(crate) struct Mirror<O, S: Schema> {
 enum End {
     Unread,
     Unavailable,
+    /// The store has taken back the snapshot of a result.
+    Lagged,
     /// A mistake of the program.
     Failed(HttpError),
 }
@@ -59,6 +62,10 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         let error = match self.follow(last_id).await {
             Err(End::Unread) => return,
             Ok(()) | Err(End::Unavailable) => HttpError::unavailable(),
+            Err(End::Lagged) => HttpError::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the store has changed too much while the result was sent: connect again, and read faster",
+            ),
             Err(End::Failed(error)) => {
                 tracing::warn!(table = O::TABLE, "cannot stream a query: {error}");
                 error
@@ -125,21 +132,20 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
     /// Returns how long the next event may wait.
     async fn send_result(self: &Arc<Self>, view: Snapshot<S>) -> Result<Duration, End> {
         let mut patience = SEND_TIME;
+        let (version, page, next) = (view.version(), VecDeque::new(), None);
+        let mut loan = self.store.lend(version, Rest { view, page, next });
         // The empty ID keeps a client from resuming with a part of the result.
         self.send("id:\ndata: {\"type\":\"reset\"}\n\n".to_owned(), patience)
             .await?;
-        let mut rest = Rest {
-            view,
-            page: VecDeque::new(),
-            next: None,
-        };
         loop {
             let mirror = Arc::clone(self);
-            let portion = self
-                .encoders
-                .run(move || Ok((mirror.portion(&mut rest)?, rest)));
-            let changes;
-            (changes, rest) = portion.await.map_err(End::Failed)?;
+            let next = self.encoders.run(move || {
+                let portion = loan.with(|rest| mirror.portion(rest)).transpose()?;
+                Ok((portion, loan))
+            });
+            let portion;
+            (portion, loan) = next.await.map_err(End::Failed)?;
+            let (changes, is_last) = portion.ok_or(End::Lagged)?;
             self.send(
                 format!("data: {{\"type\":\"portion\",\"changes\":[{changes}]}}\n\n"),
                 patience,
@@ -147,13 +153,14 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
             .await?;
             let bytes = u32::try_from(changes.len()).unwrap_or(u32::MAX);
             patience = SEND_TIME_MAX.min(patience + SEND_TIME_PER_BYTE * bytes);
-            if rest.page.is_empty() && rest.next.is_none() {
+            if is_last {
                 return Ok(patience);
             }
         }
     }
 
-    fn portion(&self, rest: &mut Rest<O, S>) -> Result<String, HttpError> {
+    /// Returns the next changes of a result, and whether they are the last.
+    fn portion(&self, rest: &mut Rest<O, S>) -> Result<(String, bool), HttpError> {
         if rest.page.is_empty() {
             let (query, after) = (self.query.clone(), rest.next.as_deref());
             let page = rest.view.page_by_index(query, ROWS_MAX, after)?;
@@ -165,7 +172,7 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         {
             self.add(&mut list, object.key(), Some(&object))?;
         }
-        Ok(list)
+        Ok((list, rest.page.is_empty() && rest.next.is_none()))
     }
 
     async fn encode(self: &Arc<Self>, batch: EventBatch<S>) -> Result<Option<String>, HttpError> {

@@ -13,8 +13,8 @@ use axum::response::IntoResponse as _;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use proposer::testing::{Random, for_each_seed};
 use proposer::{
-    AbortReason, Change, Confirmation, Follower, HistoryError, Loopback, Proposal, Proposer,
-    Quorum, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Change, Confirmation, Follower, HistoryError, Loopback, LoopbackOptions, Proposal,
+    Proposer, Quorum, Rejected, Replica, StartError, Term, Version,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -498,5 +498,52 @@ async fn query_events_end_without_a_quorum_but_not_on_a_read_replica() {
         let response = store_inspect::query_events(store, shown(), &HeaderMap::new()).await;
         let whole = timeout(14 * SECOND, to_bytes(response.unwrap().into_body(), 1_000));
         assert_eq!(whole.await.is_ok(), ends);
+    }
+}
+
+/// Each stream kept its snapshot for up to five minutes, however much the store had changed since.
+#[tokio::test(start_paused = true)]
+async fn a_stalled_result_counts_towards_the_limit_for_watchers() {
+    for (quota, keys, expected) in [
+        (Some(u64::MAX), 10, "portion error"),
+        // The snapshot keeps only the first version of each.
+        (Some(u64::MAX), 2, "complete heartbeat"),
+        (None, 10, "complete heartbeat"),
+    ] {
+        let log = Loopback::with(LoopbackOptions {
+            history_entries_max: 0,
+            ..LoopbackOptions::default()
+        });
+        let options = StoreOptions {
+            history_changes_max: 0,
+            ..StoreOptions::default()
+        };
+        let (store, mut client) = (
+            Store::with_options(log, options).unwrap(),
+            Client::default(),
+        );
+        store.set_quota(quota);
+        store.set_unread_bytes_max(1 << 20);
+        let text = "x".repeat(100_000);
+        put(&store, 0..20, &text);
+        let replaced = Arc::downgrade(store.view().get::<Note>(&10).unwrap());
+        // The query does not match the later writes.
+        client.connect(&Feed::new(&store), Query::key_range(..&10));
+        assert_eq!(client.next().await.unwrap(), "reset");
+        assert_eq!(client.next().await.unwrap(), "portion");
+        for id in (10..10 + keys).cycle().take(30) {
+            put(&store, id..id + 1, &text);
+        }
+        // Lets the task finish the portion that it is encoding.
+        sleep(SECOND).await;
+        // Another thread frees the snapshot.
+        let began = std::time::Instant::now();
+        while expected.ends_with("error") && replaced.strong_count() > 0 {
+            assert!(began.elapsed() < 60 * SECOND, "the snapshot is alive");
+            thread::yield_now();
+            store.collect();
+        }
+        let events = client.read().await;
+        assert!(events.ends_with(expected), "{events}");
     }
 }

@@ -94,6 +94,8 @@ pub(crate) struct AfterStep<'a, S: Schema> {
     pub(crate) effects: Effects<S>,
     /// Wakes the tasks of watchers.
     pub(crate) deliveries: SmallList<DeferredWakeups<Event<S>>>,
+    /// The values of revoked loans. Each may be the last holder of a whole state.
+    pub(crate) revoked: Vec<Box<dyn Send>>,
     /// The newest committed version, if it has changed.
     pub(crate) reached: Option<Version>,
     /// Whether `committed` may still cache a replaced state for its readers.
@@ -116,6 +118,7 @@ impl<'a, S: Schema> AfterStep<'a, S> {
             relay,
             effects: Effects::new(),
             deliveries: SmallList::new(),
+            revoked: Vec::new(),
             reached: None,
             has_replaced_state: false,
         }
@@ -136,6 +139,9 @@ impl<'a, S: Schema> AfterStep<'a, S> {
     }
 
     fn free(&mut self) {
+        if !self.revoked.is_empty() {
+            free_aside(Box::new(mem::take(&mut self.revoked)));
+        }
         if mem::take(&mut self.has_replaced_state) {
             catch(|| self.committed.release_replaced());
         }

@@ -11,6 +11,7 @@ pub(crate) mod effects;
 mod encoded;
 pub(crate) mod history;
 pub(crate) mod integrity;
+pub(crate) mod loan;
 pub(crate) mod options;
 pub(crate) mod packed;
 pub(crate) mod pipeline;

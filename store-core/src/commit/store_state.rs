@@ -28,6 +28,7 @@ use watch_queue::{Position, PublishError, Queue};
 pub(crate) use self::admission::{Locked, Turn};
 use crate::commit::effects::{AfterStep, Effects};
 use crate::commit::integrity::Integrity;
+use crate::commit::loan::Loan;
 use crate::commit::options::StoreOptions;
 use crate::commit::packed::Packer;
 use crate::commit::pipeline::Pipeline;
@@ -47,6 +48,7 @@ use crate::wait::sync::atomic::AtomicBool;
 use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock};
 use crate::wait::ticket::Relay;
 use crate::wait::wait_for::Versions;
+use crate::watch::Watch;
 
 /// The state that all handles of a store share with the log.
 pub(crate) struct StoreState<S: Schema> {
@@ -175,6 +177,10 @@ impl<S: Schema> StoreState<S> {
         let mut note = None::<Note>;
         for news in after.effects.news.drain(..) {
             after.reached = Some(news.version);
+            if let Some(bytes_max) = unread_bytes_max {
+                let loans = &mut lock(&self.unread).loans;
+                loans.note(&news.events, bytes_max / 2, &mut after.revoked);
+            }
             let at = Position::new(news.version.get());
             let delivered = if news.is_installed {
                 self.watchers.deliver_to_all(at, news.events)
@@ -196,6 +202,20 @@ impl<S: Schema> StoreState<S> {
             let defer = |wakeups| after.deliveries.push(wakeups);
             lock(&self.unread).note(note, &self.watchers, bytes_max, defer);
         }
+    }
+
+    /// Whether the limit for watchers applies to a watch.
+    pub(crate) fn limits(&self, watch: &Watch<S>) -> bool {
+        watch.is_limited_in_bytes() && self.pipeline().quota.is_some()
+    }
+
+    /// Lends a value that keeps the state of a version alive.
+    pub(crate) fn lend<T: Send + 'static>(&self, version: Version, value: T) -> Loan<T> {
+        let loan = Loan::new(value);
+        if self.pipeline().quota.is_some() {
+            lock(&self.unread).loans.add(&loan, version);
+        }
+        loan
     }
 
     /// Returns the size of the transactions that watchers have not read.

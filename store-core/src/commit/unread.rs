@@ -10,6 +10,8 @@ use std::ops::RangeInclusive;
 
 use watch_queue::{DeferredWakeups, Position, Queue, Topics};
 
+use crate::commit::loan::Loans;
+
 /// The default limit: three times that of the transactions in flight. They may commit in a burst, and an update counts two objects.
 pub(crate) const UNREAD_BYTES_MAX: usize = 96 << 20;
 
@@ -26,6 +28,8 @@ pub(crate) struct Unread {
     size: Size,
     /// The number of notes that the last look has left.
     confirmed: usize,
+    /// They may take half of the limit, and the buffers get the rest.
+    pub(crate) loans: Loans,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -53,6 +57,7 @@ impl Unread {
         bytes_max: usize,
         mut defer: impl FnMut(DeferredWakeups<E>),
     ) {
+        let bytes_max = bytes_max.saturating_sub(self.loans.bytes());
         self.size.add(note.1);
         self.notes.push(note);
         if !self.size.exceeds(bytes_max) && self.notes.len() < self.confirmed + NOTES_MAX {
@@ -87,8 +92,8 @@ impl Unread {
         deferred
     }
 
-    pub(crate) const fn bytes(&self) -> usize {
-        self.size.sum
+    pub(crate) fn bytes(&mut self) -> usize {
+        self.size.sum + self.loans.bytes()
     }
 
     fn recount(&mut self) {

@@ -124,6 +124,7 @@ pub struct KindDef<S: Schema> {
     pub(crate) key_text: fn(&S::Any) -> String,
     /// Whether the second object has the same kind and primary key as the first.
     pub(crate) has_key_of: fn(&S::Any, &S::Any) -> bool,
+    pub(crate) version: fn(&S::Any) -> Version,
     pub(crate) allocation: fn(&S::Any) -> Allocation,
     pub(crate) check_and_keep: fn(&S::Any) -> Result<Measurement, RuleError>,
     pub(crate) is_kept: fn(&S::Any) -> bool,
@@ -218,6 +219,7 @@ impl<S: Schema> KindDef<S> {
             has_key_of: |object, other| {
                 O::unwrap(other).is_some_and(|other| other.key() == typed::<S, O>(object).key())
             },
+            version: |object| typed::<S, O>(object).meta().version,
             allocation: |object| Allocation::of(typed::<S, O>(object)),
             check_and_keep: |object| kept::check_and_keep(typed::<S, O>(object)),
             is_kept: |object| kept::has(typed::<S, O>(object)),

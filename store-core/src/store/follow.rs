@@ -73,7 +73,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// A receiver that falls behind gets the changes from the history. It gets a new snapshot whenever the store cannot return exactly the
     /// matching changes: the history no longer has them, it lacks an old object that decides whether a change matches, or this replica has
-    /// received the leader's saved state instead of the transactions.
+    /// received the leader's saved state instead of the transactions. In a store [that limits the watch](Store::set_unread_bytes_max), a
+    /// receiver that has fallen behind uses only the history in memory.
     pub fn follow(&self, watch: Watch<S>) -> Follow<S> {
         Follow {
             store: Box::new(self.clone().retyped().downgrade()),
@@ -192,6 +193,10 @@ impl<S: Schema> Follow<S> {
                         return Poll::Ready(Ok(Followed::Changes(batch)));
                     }
                     Some(Err(WatchEnd::Lagged { resume_from })) if self.resumes => {
+                        // Each slow receiver would keep its own copy of the log's objects.
+                        if store()?.shared().limits(&self.watch) {
+                            self.reach = Reach::Memory;
+                        }
                         Stage::Resume(Position {
                             epoch: self.epoch,
                             version: resume_from,

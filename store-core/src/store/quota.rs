@@ -1,7 +1,8 @@
 //! Sets the quota of a store.
 
-use proposer::Proposer;
+use proposer::{Proposer, Version};
 
+use crate::commit::loan::Loan;
 use crate::commit::quota::Quota;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
@@ -33,8 +34,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// ```
     ///
     /// The quota is not stored, so set it after each start, on every member. Only the writer checks it: a follower and a start never
-    /// refuse data, and a quota below the current size is safe. A state takes several times its encoded size in memory; `docs/limits.md`
-    /// in the repository says how to choose the quota. A quota also [limits what watchers keep](Store::set_unread_bytes_max).
+    /// refuse data, and a quota below the current size is safe. A state takes several times its encoded size in memory; the guide "Memory"
+    /// says how to choose the quota. A quota also [limits what watchers keep](Store::set_unread_bytes_max).
     ///
     /// # Panics
     /// If called by a predicate of this store's watches.
@@ -54,8 +55,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// commit together count as one. The largest one does not count, so a restore ends no watch.
     ///
     /// Above seven eighths of the limit, the watches with the oldest unread transactions may end with
-    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), however little they keep themselves. They lose their buffers, and `follow` continues by
-    /// itself. A watch [with a capacity of its own](crate::Watch::with_capacity) is exempt.
+    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), however little they keep themselves. They lose their buffers. `follow` continues from
+    /// the history in memory, or with a snapshot. A watch [with a capacity of its own](crate::Watch::with_capacity) is exempt.
     ///
     /// Choose at least twice [`in_flight_bytes_max`](crate::StoreOptions::in_flight_bytes_max), because that much can commit in a burst.
     pub fn set_unread_bytes_max(&self, bytes: usize) {
@@ -71,6 +72,13 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     pub fn unread_bytes(&self) -> Option<usize> {
         let quota = self.shared().pipeline().quota;
         quota.map(|_| self.shared().unread_bytes())
+    }
+
+    /// For `store-inspect`: lends a value that keeps the snapshot of a version alive. With a quota, the store drops the oldest such values
+    /// when the removed objects that they keep exceed half of [that limit](Store::set_unread_bytes_max).
+    #[doc(hidden)]
+    pub fn lend<T: Send + 'static>(&self, version: Version, value: T) -> Loan<T> {
+        self.shared().lend(version, value)
     }
 
     /// For `stated`: like [`Store::set_quota`], but only for the transactions that call `WriteTx::check_quota`.

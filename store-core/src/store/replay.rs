@@ -19,6 +19,8 @@ use crate::watch::{CannotTell, Watch};
 
 /// Size of each part in bytes: an eighth of a journal's log file. Reading a part scans its file from the beginning.
 const PART_BYTES: usize = 4 << 20;
+/// Size of a part from memory, if the store limits the watch. A receiver that stalls keeps its part alive.
+const LIMITED_PART_BYTES: usize = 64 << 10;
 
 /// The oldest source of past events that a watch may use.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -74,12 +76,12 @@ impl<S: Schema> Replay<S> {
     ) -> Result<Part<S>, HistoryError> {
         let live = store.subscribe(self.watch.clone());
         // Read the history only after subscribing, so that `live` receives all later commits.
-        let pipeline = store.shared().pipeline();
-        // A receiver that stalls keeps its part alive.
-        let is_limited = pipeline.quota.is_some() && self.watch.is_limited_in_bytes();
-        let bytes_max = if is_limited { PART_BYTES } else { usize::MAX };
-        let in_memory = pipeline.history.after(self.from, bytes_max);
-        drop(pipeline);
+        let bytes_max = if store.shared().limits(&self.watch) {
+            LIMITED_PART_BYTES
+        } else {
+            usize::MAX
+        };
+        let in_memory = (store.shared().pipeline().history).after(self.from, bytes_max);
         let (past, mut live) = match in_memory {
             Err(HistoryError::Compacted { oldest, epoch, .. })
                 if self.reach == Reach::Log && self.from.is_of(epoch) =>

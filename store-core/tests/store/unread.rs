@@ -231,5 +231,21 @@ fn a_watch_that_resumes_holds_only_a_part_of_the_history() {
     assert_eq!(reading.try_recv().unwrap().version(), version);
 
     observed.store.pack_history(version);
-    assert!(observed.kept() <= 10 * OBJECT);
+    // The log keeps one, too.
+    assert!(observed.kept() <= 2 * OBJECT);
+}
+
+/// Each such receiver read the log, and kept its own copy of the objects there.
+#[test]
+fn a_follow_that_has_lagged_reads_the_log_only_without_the_limit() {
+    for has_quota in [false, true] {
+        let mut observed = Observed::on(Loopback::new());
+        observed.store.set_quota(has_quota.then_some(u64::MAX));
+        let watch = Watch::everything().with_capacity(1).limited_in_bytes();
+        let mut follow = observed.store.follow(watch);
+        follow.recv().unwrap();
+        (0..10).for_each(|_| _ = observed.write(1, 10 * KIB));
+        let [_, next] = [(); 2].map(|()| follow.recv().unwrap());
+        assert_eq!(matches!(next, Followed::Snapshot(_)), has_quota);
+    }
 }

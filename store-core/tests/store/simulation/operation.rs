@@ -181,6 +181,8 @@ fn change(tx: &mut WriteTx<'_, Runner>, random: &mut Random) {
             .flatten()
             .map(str::to_owned);
         new.priority = i64::try_from(random.below(100)).expect("the number is small");
+        // Objects grow and shrink.
+        new.tags = Vec::from_iter(random.one_in(8).then(|| "x".repeat(200)));
         // A rejected operation changes nothing, so the transaction can continue.
         let _refused = match stored {
             None => tx.create(new).is_err(),

@@ -4,8 +4,15 @@ use store_core::{AbortReason, Event, Kind, Meta, Query, Read, Schema as _};
 
 use crate::support::{Job, Runner, Worker};
 
-/// The quotas of the members. A state grows to about 2 000 bytes.
-pub(crate) const QUOTAS: [Option<u64>; 6] = [None, None, None, Some(600), Some(1_000), Some(1_400)];
+/// The quotas of the members. A state grows to about 2 500 bytes.
+pub(crate) const QUOTAS: [Option<u64>; 6] = [
+    None,
+    None,
+    Some(600),
+    Some(1_000),
+    Some(1_400),
+    Some(u64::MAX),
+];
 
 /// The encoded size of a state.
 #[derive(Clone, Copy)]

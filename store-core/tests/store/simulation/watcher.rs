@@ -19,6 +19,7 @@ pub(crate) struct Watcher {
     /// Whether it requests bookmarks: at least one per 256 commits, even if no event matches.
     bookmarks: bool,
     capacity: usize,
+    is_limited_in_bytes: bool,
     subscription: Option<Subscription<Runner>>,
     /// The number of installed states of its member that it knows of. `None` until its subscription has caught up with the store.
     installs: Option<usize>,
@@ -29,20 +30,13 @@ pub(crate) struct Watcher {
 
 impl Watcher {
     pub(crate) fn new(random: &mut Random, report: &Report) -> Self {
-        let scopes = [
-            Scope::Everything,
-            Scope::Jobs,
-            Scope::JobsOf("w1"),
-            Scope::JobsOf("w2"),
-            Scope::JobsNamed("job-1"),
-            Scope::Union("w1", "job-0"),
-        ];
         Self {
             member: 0,
-            scope: random.pick(&scopes).expect("the list is not empty"),
+            scope: random_scope(random),
             filters: random.one_in(4),
             bookmarks: random.one_in(2),
             capacity: 1 + random.below(8),
+            is_limited_in_bytes: random.one_in(2),
             subscription: None,
             installs: None,
             state: State::default(),
@@ -58,7 +52,10 @@ impl Watcher {
         } else {
             watch_of(scope)
         };
-        let watch = watch.with_capacity(self.capacity);
+        let mut watch = watch.with_capacity(self.capacity);
+        if self.is_limited_in_bytes {
+            watch = watch.limited_in_bytes();
+        }
         let watch = watch.filter(member_store.readable(self.report.clone()));
         if self.bookmarks {
             watch.with_bookmarks()
@@ -238,7 +235,19 @@ impl Watcher {
     }
 }
 
-fn watch_of(scope: Scope) -> Watch<Runner> {
+pub(crate) fn random_scope(random: &mut Random) -> Scope {
+    let scopes = [
+        Scope::Everything,
+        Scope::Jobs,
+        Scope::JobsOf("w1"),
+        Scope::JobsOf("w2"),
+        Scope::JobsNamed("job-1"),
+        Scope::Union("w1", "job-0"),
+    ];
+    random.pick(&scopes).expect("the list is not empty")
+}
+
+pub(crate) fn watch_of(scope: Scope) -> Watch<Runner> {
     match scope {
         Scope::Everything => Watch::everything(),
         Scope::Jobs => Watch::table::<Job>(),

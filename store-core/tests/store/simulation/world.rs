@@ -18,7 +18,8 @@ use crate::simulation::member_store::{MemberStore, SimStore};
 use crate::simulation::operation::Operation;
 use crate::simulation::quota::{QUOTAS, Size};
 use crate::simulation::report::Report;
-use crate::simulation::watcher::Watcher;
+use crate::simulation::stalled::{Stalled, UNREAD_BYTES_MAX};
+use crate::simulation::watcher::{Watcher, random_scope};
 
 const MEMBERS: usize = 3;
 const WATCHERS: usize = 5;
@@ -37,6 +38,8 @@ pub(crate) struct World {
     history: History,
     operations: Vec<Operation>,
     watchers: Vec<Watcher>,
+    /// One for each member.
+    stalled: [Stalled; MEMBERS],
     /// A saved state that was stored elsewhere, with the digest of its content.
     backup: Option<(Vec<u8>, u64, Epoch)>,
     restores: Vec<(Version, u64)>,
@@ -83,6 +86,7 @@ impl World {
         let watchers = (0..WATCHERS).map(|_| Watcher::new(&mut random, &report));
         Self {
             watchers: watchers.collect(),
+            stalled: Default::default(),
             random,
             log,
             history: History::new(report.clone()),
@@ -111,7 +115,8 @@ impl World {
         let log = Arc::clone(&self.log);
         match Store::with_options(Membership { log, at }, options) {
             Ok(store) => {
-                self.shown[at] = None;
+                store.set_unread_bytes_max(UNREAD_BYTES_MAX);
+                (self.shown[at], self.stalled[at]) = (None, Stalled::default());
                 self.stores[at] = MemberStore::of(store);
             }
             Err(error) => self.report.note(format!("member {at}: {error}")),
@@ -144,8 +149,19 @@ impl World {
                 self.log.state().members[at].slowness = slowness;
             }
             90..94 if let Some(store) = self.store(at) => {
-                store.set_quota(self.random.pick(&QUOTAS).flatten());
+                let quota = self.random.pick(&QUOTAS).flatten();
+                store.set_quota(quota);
+                if quota.is_none() {
+                    self.stalled[at] = Stalled::default();
+                }
+                for _ in 0..3 {
+                    self.stalled[at].add(&store, random_scope(&mut self.random));
+                }
             }
+            94..97 if self.store(at).is_some() => {
+                self.stalled[at].read(&self.history, &self.report);
+            }
+            97 if let Some(store) = self.store(at) => store.pack_history(store.view().version()),
             _ => {}
         }
         let ticks = self.random.below(12) as u64;
@@ -246,6 +262,7 @@ impl World {
             };
             store.check_invariants();
             let view = store.view();
+            self.stalled[at].note_step(view.version());
             if self.shown[at].is_some_and(|shown| shown > view.version()) {
                 self.report
                     .note(format!("member {at} goes back to {}", view.version()));

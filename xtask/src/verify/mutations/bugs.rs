@@ -437,7 +437,7 @@ pub(super) const STORE_BUGS: &[Edit] = &[
         what: "watchers are notified before the state is published",
         file: "store-core/src/commit/store_state.rs",
         original: "self.committed.store(root);",
-        replacement: "if BUG { self.tell_watchers(after); } self.committed.store(root);",
+        replacement: "if BUG { self.tell_watchers(after, None); } self.committed.store(root);",
     },
     Edit {
         what: "readers see uncommitted data",
@@ -517,8 +517,8 @@ pub(super) const TEST_BUGS: &[Edit] = &[
     Edit {
         what: "a stream is complete after the first portion of its last page",
         file: "store-core/inspect/src/mirror.rs",
-        original: "if rest.page.is_empty() && rest.next.is_none() {",
-        replacement: "if (BUG || rest.page.is_empty()) && rest.next.is_none() {",
+        original: "Ok((list, rest.page.is_empty() && rest.next.is_none()))",
+        replacement: "Ok((list, (BUG || rest.page.is_empty()) && rest.next.is_none()))",
     },
     Edit {
         what: "a watch waits for a higher position of another history",

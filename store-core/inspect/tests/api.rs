@@ -12,8 +12,8 @@ use futures_util::StreamExt as _;
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use store_core::{Meta, Object, Query, Schema, Store, WriteTx, schema};
-use store_inspect::{HttpError, Inspector, query_page};
+use store_core::{Meta, Object, Query, Schema, Store, Stowed, WriteTx, schema};
+use store_inspect::{Feed, HttpError, Inspector, query_page};
 use store_service::{
     CommandError, Commands, ExecuteError, Receipt, Reconciler, RequestId, TestClock, TypedCommand,
 };
@@ -477,4 +477,32 @@ fn status_503_leaves_out_its_cause() {
         let text = error.to_string();
         assert!(text.starts_with("503") && !text.contains(cause), "{text}");
     }
+}
+
+#[tokio::test]
+async fn the_page_and_a_feed_show_the_value_of_a_stowed_field() {
+    #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+    struct Pod {
+        #[key]
+        id: u64,
+        meta: Meta,
+        hosts: Stowed<Vec<IpAddr>>,
+    }
+    schema! { struct Pods { Pod } }
+
+    let store = Store::<Pods>::new(Loopback::new()).unwrap();
+    let hosts = Stowed::new(&vec![IpAddr::from([10, 0, 0, 1])]).unwrap();
+    let (id, meta, expected) = (1, Meta::default(), r#""hosts":["10.0.0.1"]"#);
+    let pod = Pod { id, meta, hosts };
+    store.update(|tx| tx.create(pod.clone())).unwrap();
+
+    let inspector = Inspector::new(&store).table::<Pod>().router();
+    let router = Router::new().nest_service("/inspect", inspector);
+    let rows = get(&router, "/api/tables/pod").await.to_string();
+    assert!(rows.contains(expected), "{rows}");
+
+    let stream = Feed::new(&store).stream(Query::<Pod>::all(), &HeaderMap::new());
+    let portion = stream.into_body().into_data_stream().skip(2).next().await;
+    let portion = String::from_utf8(portion.unwrap().unwrap().into()).unwrap();
+    assert!(portion.contains(expected), "{portion}");
 }

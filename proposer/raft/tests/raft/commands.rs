@@ -6,8 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
 use proposer::ForwardError;
-use store_core::{Query, Read as _, Store};
-use store_service::{CommandError, Reconciler, RequestId, while_leading};
+use serde::{Deserialize, Serialize};
+use store_core::{Query, Read as _, Store, Stowed, WriteTx};
+use store_service::{
+    CommandError, CommandOptions, Commands, ExecuteError, Reconciler, RequestId, TypedCommand,
+    while_leading,
+};
 
 use crate::ledger::*;
 use crate::support::*;
@@ -49,6 +53,39 @@ async fn every_member_takes_commands_and_reads_their_results() {
             commands[place].send(&id, &Append(String::new())).await,
             Err(CommandError::IdReused)
         );
+    }
+}
+
+#[tokio::test]
+async fn a_stowed_value_goes_through_a_follower_and_returns_in_the_reply() {
+    #[derive(Serialize, Deserialize)]
+    struct Echo(Stowed<Vec<String>>);
+
+    impl TypedCommand for Echo {
+        type Schema = Ledger;
+        type Reply = Stowed<Vec<String>>;
+        type Error = String;
+
+        fn execute(
+            &self,
+            _: &mut WriteTx<'_, Ledger>,
+        ) -> Result<Self::Reply, ExecuteError<String>> {
+            Ok(self.0.clone())
+        }
+    }
+
+    let cluster = Cluster::<Ledger>::start(Store::new);
+    let commands = |member: &Node<Ledger>| {
+        let mut options = CommandOptions::default();
+        options.timeout = PATIENCE;
+        Commands::<Echo>::with_options(&member.store, options)
+    };
+    let (id, words) = (RequestId::random(), vec!["stowed".to_owned()]);
+    let all: Vec<_> = cluster.members().iter().map(commands).collect();
+    // All but the first get the reply from the receipt.
+    for member in &all {
+        let done = member.send(&id, &Echo(Stowed::new(&words).unwrap())).await;
+        assert_eq!(done.unwrap().value.get().unwrap(), words);
     }
 }
 

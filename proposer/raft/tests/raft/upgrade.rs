@@ -4,8 +4,8 @@ mod releases;
 mod rig;
 
 use releases::{
-    Moving, Retired, Unchecked, added, converted, cosmetic, first, removed, renamed, unique, wider,
-    without_alias,
+    Moving, Retired, Unchecked, added, converted, cosmetic, first, removed, renamed, stowed,
+    unique, wider, without_alias,
 };
 use rig::{ALL, Cluster, Release, address};
 
@@ -93,6 +93,11 @@ fn allow_more_values() {
 #[test]
 fn allow_fewer_values_and_change_a_type() {
     row::<First, converted::Tables>("worker: 'ant', size: '7 kg', state: Waiting", NEW_FORMAT);
+}
+
+#[test]
+fn stow_a_field() {
+    row::<First, stowed::Tables>("worker: Some('ant'), size: 7", NEW_FORMAT);
 }
 
 #[test]

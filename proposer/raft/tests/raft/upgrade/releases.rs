@@ -4,8 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Checked, DecodeError, Meta, Object, Read as _, RuleError, Rules, Schema, StateView, WriteError,
-    WriteTx, messagepack, schema,
+    Checked, DecodeError, Meta, Object, Read as _, RuleError, Rules, Schema, StateView, Stowed,
+    WriteError, WriteTx, messagepack, schema,
 };
 
 use super::rig::Release;
@@ -139,6 +139,22 @@ impl From<first::Job> for converted::Job {
             worker: old.worker.unwrap_or_default(),
             size: format!("{} kg", old.size),
             state: OneState::Waiting,
+        }
+    }
+}
+
+release! {
+    #[object(format = 2, older(1 = first::Job))]
+    stowed: Job { worker: Stowed<Option<String>> = Stowed::default(), size: u8 = 8 }
+}
+
+impl From<first::Job> for stowed::Job {
+    fn from(old: first::Job) -> Self {
+        Self {
+            id: old.id,
+            meta: old.meta,
+            worker: Stowed::new(&old.worker).unwrap(),
+            size: old.size,
         }
     }
 }

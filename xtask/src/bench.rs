@@ -70,7 +70,7 @@ pub(crate) enum ComparisonCommand {
     Watch(Clock),
     /// Compare queries, and durable writes of large objects and of many rows, with `SQLite` and `PostgreSQL`.
     Workloads {
-        /// `queries`, `pods` or `orders`. The default is all three.
+        /// `queries`, `pods`, `orders` or `life`. The default is all four.
         names: Vec<String>,
     },
 }

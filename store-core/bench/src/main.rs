@@ -43,6 +43,8 @@ fn main() -> Result<()> {
         ["workloads-worker", workload, system, dir] => {
             workloads::serve(workload, system, dir.as_ref())
         }
+        #[cfg(feature = "workloads")]
+        ["life-worker", role] => workloads::serve_life(role),
         _ => bail!("usage: store-bench references|transactions|watch [SYSTEM] [--processor-time]"),
     }
 }

@@ -138,7 +138,7 @@ pub(crate) fn resident_bytes() -> Result<f64> {
 }
 
 /// Returns the number after a label in a file.
-fn figure_in(file: &str, label: &str) -> Result<f64> {
+pub(crate) fn figure_in(file: &str, label: &str) -> Result<f64> {
     let text = fs::read_to_string(file)?;
     let mut lines = text.lines();
     let figure = lines.find_map(|line| line.strip_prefix(label)?.split_whitespace().next());

@@ -3,6 +3,7 @@
 //! The systems run one after the other, because each has work in the background.
 
 mod clients;
+mod life;
 mod orders;
 mod pods;
 mod postgresql;
@@ -11,6 +12,7 @@ mod queries;
 use std::env;
 use std::path::Path;
 use std::process::Command;
+use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail};
 use proposer::{Journal, JournalOptions};
@@ -18,20 +20,25 @@ use rusqlite::Connection;
 use store_core::{Schema, Store};
 
 use self::clients::{Loaded, rate};
+pub(crate) use self::life::member::serve as serve_life;
 use self::postgresql::Server;
 use crate::table::{print_columns, print_row};
 use crate::worker::{self, Worker, median};
 
 const ROUNDS: usize = 3;
 const WRITERS: [usize; 3] = [1, 8, 64];
-const ROWS: [&str; 6] = [
+const ROWS: [&str; 7] = [
     "transactions a second, one writer",
     "the same, 8 writers",
     "the same, 64 writers",
     "reads of a whole typed object a second, one reader",
     "memory after the load, MiB",
     "peak memory, MiB",
+    "a start after a kill, s",
 ];
+/// The systems whose start is measured. The peers do not load their data at a start.
+const STARTED_AGAIN: [(&str, &str); 3] =
+    [("pods", "checked"), ("pods", "exact"), ("pods", "stowed")];
 const POSTGRESQL: &str = "PostgreSQL";
 /// The peers with a column for the status, which is the layout of `stowed`.
 const SQLITE_STATUS: &str = "SQLite, status";
@@ -39,7 +46,7 @@ const POSTGRESQL_STATUS: &str = "PostgreSQL, status";
 
 /// Runs the named workloads, or all of them.
 pub(crate) fn compare(names: &[&str]) -> Result<()> {
-    let all = ["queries", "pods", "orders"];
+    let all = ["queries", "pods", "orders", "life"];
     if let Some(name) = names.iter().find(|name| !all.contains(name)) {
         bail!("`{name}` is none of {}", all.join(", "));
     }
@@ -47,6 +54,7 @@ pub(crate) fn compare(names: &[&str]) -> Result<()> {
     for name in if names.is_empty() { &all } else { names } {
         match *name {
             "queries" => queries::compare()?,
+            "life" => life::measure()?,
             "pods" => compare_writes(
                 name,
                 &[
@@ -79,7 +87,7 @@ fn compare_writes(workload: &str, systems: &[&'static str]) -> Result<()> {
         for (system, runs) in systems.iter().zip(&mut columns) {
             let figures = run(workload, system);
             let figures = figures.with_context(|| format!("failed to measure {system}"))?;
-            eprintln!("round {round} of {ROUNDS}, {system}: {figures:.0?}");
+            eprintln!("round {round} of {ROUNDS}, {system}: {figures:.2?}");
             runs.push(figures);
         }
     }
@@ -102,7 +110,8 @@ fn run(workload: &str, system: &'static str) -> Result<Vec<f64>> {
     let server = server.transpose()?;
     let mut command = Command::new(env::current_exe()?);
     command.args(["workloads-worker", workload, system]);
-    let mut worker = Worker::spawn(command.arg(dir.path()), system)?;
+    command.arg(dir.path());
+    let mut worker = Worker::spawn(&mut command, system)?;
     let loaded = worker.ask("memory", 0)?;
     let rates = WRITERS.map(|writers| worker.ask("write", writers));
     let mut figures = rates.into_iter().collect::<Result<Vec<_>>>()?;
@@ -110,15 +119,23 @@ fn run(workload: &str, system: &'static str) -> Result<Vec<f64>> {
     let peak = worker.figure("status", "VmHWM:")? / 1_024.0;
     // The worker is only a client of that server.
     figures.extend(server.as_ref().map_or([loaded, peak], |_| [f64::NAN; 2]));
+    drop(worker);
+    let began = Instant::now();
+    if STARTED_AGAIN.contains(&(workload, system)) {
+        let mut worker = Worker::spawn(&mut command, system)?;
+        worker.ask("memory", 0)?;
+        figures.push(began.elapsed().as_secs_f64());
+    }
+    figures.resize(ROWS.len(), f64::NAN);
     Ok(figures)
 }
 
 /// Loads a system, and answers requests.
 pub(crate) fn serve(workload: &str, system: &str, dir: &Path) -> Result<()> {
     let (writers, readers): (Loaded, Option<Loaded>) = match (workload, system) {
-        ("pods", "checked") => pods::ours::checked(dir)?,
-        ("pods", "exact") => pods::ours::exact(dir)?,
-        ("pods", "stowed") => pods::ours::stowed(dir)?,
+        ("pods", "checked") => pods::whole::checked(dir)?,
+        ("pods", "exact") => pods::whole::exact(dir)?,
+        ("pods", "stowed") => pods::stowed::clients(dir)?,
         ("pods", "SQLite") => pods::sql::sqlite(dir, &pods::sql::WHOLE)?,
         ("pods", SQLITE_STATUS) => pods::sql::sqlite(dir, &pods::sql::STATUS)?,
         ("pods", POSTGRESQL) => pods::sql::postgresql(dir, &pods::sql::WHOLE)?,

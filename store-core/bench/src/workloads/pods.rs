@@ -1,7 +1,8 @@
 //! A node reports the status of a Kubernetes `Pod`. Each system reads the typed pod, or its status if that is apart, changes it, and writes it.
 
-pub(super) mod ours;
 pub(super) mod sql;
+pub(super) mod stowed;
+pub(super) mod whole;
 
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use serde_json::{Value, json};
@@ -12,7 +13,7 @@ use crate::workloads::clients::Loaded;
 /// The writers and the readers of a system.
 type Clients = (Loaded, Option<Loaded>);
 
-const PODS: usize = 50_000;
+pub(super) const PODS: usize = 50_000;
 const TIME: &str = "2026-12-01T10:00:00Z";
 
 fn name(number: usize) -> String {
@@ -24,7 +25,7 @@ fn random_name() -> String {
     name(fastrand::usize(..PODS))
 }
 
-fn node(number: usize) -> String {
+pub(super) fn node(number: usize) -> String {
     format!("node-{}", number % 1_000)
 }
 

@@ -6,6 +6,7 @@
 //! | follow changes | [Watching without missing a change](watching) |
 //! | release a new version of your program | [Changing a table](changing_a_table) |
 //! | store large, nested objects | [Large objects](large_objects) |
+//! | stay within a memory limit | [Memory](memory) |
 //! | replicate your tables over several machines | `proposer_raft::three_members` |
 //! | connect another log, or feed a read replica | [Writing a proposer](writing_a_proposer) |
 //! | move from another store | coming from [SQL](from_sql), [go-memdb](from_go_memdb), [statedb](from_statedb) or [`SwarmKit`](from_swarmkit) |
@@ -60,7 +61,10 @@ macro_rules! guide {
         /// [Large objects]: crate::guides::large_objects#stowing-an-existing-field
         /// [changing a table]: crate::guides::changing_a_table#a-rolling-upgrade
         /// [exact]: derive@crate::Object#exact-tables
-        /// [quota]: crate#in-the-repository
+        /// [quota]: crate::guides::memory
+        /// [Limits]: crate#in-the-repository
+        /// [tombstones]: derive@crate::Object#tombstones
+        /// [stow the large fields]: crate::guides::large_objects
         ///
         #[doc = include_str!($file)]
         pub mod $name {}
@@ -68,6 +72,7 @@ macro_rules! guide {
 }
 
 guide!(from_swarmkit, "../guides/from_swarmkit.md");
+guide!(memory, "../guides/memory.md");
 guide!(own_control_plane, "../guides/own_control_plane.md");
 guide!(writing_a_proposer, "../guides/writing_a_proposer.md");
 

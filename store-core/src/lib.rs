@@ -1,5 +1,6 @@
 //! [own control plane]: guides::own_control_plane
 //! [watching]: guides::watching
+//! [Memory]: guides::memory
 //! [changing a table]: guides::changing_a_table
 //! [writing a proposer]: guides::writing_a_proposer
 //! [SQL]: guides::from_sql

@@ -1,5 +1,5 @@
 //! [Operating a service]: crate#in-the-repository
-//! [choosing a quota]: crate#in-the-repository
+//! [choosing a quota]: store_core::guides::memory#choosing-a-quota
 //! [fit in memory]: crate#in-the-repository
 //!
 #![doc = include_str!("../README.md")]

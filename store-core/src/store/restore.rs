@@ -68,7 +68,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// The whole difference becomes one log entry, which holds up all other writes. It may have 1 023 MiB in a cluster, and 1 GiB in a
     /// journal. Deleted objects count, unless they have a [tombstone](crate::Object::tombstone). For a larger difference, start a new store
-    /// from the backup. `docs/limits.md` in the repository says how much memory a restore needs.
+    /// from the backup. The guide "Memory" says how much memory a restore needs.
     ///
     /// # Errors
     /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token

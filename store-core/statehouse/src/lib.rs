@@ -8,7 +8,7 @@
 //! [A job queue]: raft::job_queue
 //! [The example `jobs`]: crate#in-the-repository
 //! [Large objects]: store::guides::large_objects
-//! [Limits]: crate#in-the-repository
+//! [Memory]: store::guides::memory
 //! [`mirror.js`]: crate#in-the-repository
 //! [`store-core`]: store_core
 //! [`proposer`]: crate::proposer
@@ -57,7 +57,7 @@ pub mod prelude;
 /// [subcommands]: crate::cli
 /// [epoch]: crate#in-the-repository
 /// [limits]: crate#in-the-repository
-/// [rule]: crate#in-the-repository
+/// [rule]: crate::store::guides::memory#choosing-a-quota
 /// [Large objects]: crate::store::guides::large_objects
 /// [metric]: crate#in-the-repository
 /// [Unreadable objects]: crate::store::guides::changing_a_table#unreadable-objects

@@ -363,6 +363,9 @@ impl Player {
             play(self, tx);
             bytes = tx.bytes();
             assert_eq!(bytes, encoded_len(tx.changes()));
+            // The largest deleted object does not count towards the log's limit.
+            let deletions = (tx.changes().chunks(1)).filter(|it| matches!(it, [Event::Deleted(_)]));
+            bytes -= deletions.map(encoded_len).max().unwrap_or(0);
             Ok::<_, ()>(())
         });
         assert_eq!(done.is_ok(), self.model.admits(self.model.changes(), bytes));

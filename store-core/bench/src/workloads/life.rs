@@ -31,7 +31,8 @@ pub(super) fn measure() -> Result<()> {
         .iter()
         .enumerate()
     {
-        print_row(label, &Vec::from_iter(columns.iter().map(|it| it[row])));
+        let figures: Vec<_> = columns.iter().map(|it| it[row]).collect();
+        print_row(label, &figures);
     }
     members(tempfile::tempdir()?.path())
 }

@@ -506,7 +506,7 @@ async fn query_events_end_without_a_quorum_but_not_on_a_read_replica() {
 async fn a_stalled_result_counts_towards_the_limit_for_watchers() {
     for (quota, keys, expected) in [
         (Some(u64::MAX), 10, "portion error"),
-        // The snapshot keeps only the first version of each.
+        // Thirty writes to two keys replace only two objects of the snapshot.
         (Some(u64::MAX), 2, "complete heartbeat"),
         (None, 10, "complete heartbeat"),
     ] {
@@ -531,11 +531,11 @@ async fn a_stalled_result_counts_towards_the_limit_for_watchers() {
         client.connect(&Feed::new(&store), Query::key_range(..&10));
         assert_eq!(client.next().await.unwrap(), "reset");
         assert_eq!(client.next().await.unwrap(), "portion");
+        // Virtual time passes only once the stream has encoded its next portions, and waits for the client.
+        sleep(SECOND).await;
         for id in (10..10 + keys).cycle().take(30) {
             put(&store, id..id + 1, &text);
         }
-        // Lets the task finish the portion that it is encoding.
-        sleep(SECOND).await;
         // Another thread frees the snapshot.
         let began = std::time::Instant::now();
         while expected.ends_with("error") && replaced.strong_count() > 0 {

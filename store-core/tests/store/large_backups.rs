@@ -179,28 +179,46 @@ fn a_damaged_saved_state_gets_advice() {
     );
 }
 
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+#[object(tombstone)]
+struct Note {
+    #[key]
+    name: String,
+    meta: Meta,
+    text: String,
+}
+schema! { struct Notes { Note } }
+
+const TEXT_BYTES: usize = 1 << 20;
+
+fn write_note(store: &Store<Notes>, name: usize) {
+    let (name, meta, text) = (name.to_string(), Meta::default(), "x".repeat(TEXT_BYTES));
+    let note = Note { name, meta, text };
+    store.update(|tx| tx.create(note.clone())).unwrap();
+}
+
+#[test]
+fn a_journal_restarts_from_a_restore_with_tombstones() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = || Store::<Notes>::new(Journal::open(&dir, JournalOptions::default()).unwrap());
+    let (store, mut backup) = (open().unwrap(), Vec::new());
+    write_note(&store, 0);
+    store.save(&mut backup).unwrap();
+    let content = |store: &Store<Notes>| (store.view().digest(), store.stats().state_bytes);
+    let saved = content(&store);
+    (1..20).for_each(|name| write_note(&store, name));
+    store.restore(&*backup).unwrap();
+    drop(store);
+    assert_eq!(content(&open().unwrap()), saved);
+}
+
 /// The entry had each deleted object, and a follower decoded a second copy of it.
 #[test]
 fn a_large_restore_logs_tombstones_and_watches_get_the_whole_objects() {
-    #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
-    #[object(tombstone)]
-    struct Note {
-        #[key]
-        name: String,
-        meta: Meta,
-        text: String,
-    }
-    schema! { struct Notes { Note } }
-
-    const TEXT_BYTES: usize = 1 << 20;
     let (log, other) = (Arc::new(Loopback::new()), Manual::new());
     let leader = Store::<Notes>::new(Arc::clone(&log)).unwrap();
     let follower = Store::<Notes>::new(other.clone()).unwrap();
-    let write = |name: usize| {
-        let (name, meta, text) = (name.to_string(), Meta::default(), "x".repeat(TEXT_BYTES));
-        let note = Note { name, meta, text };
-        leader.update(|tx| tx.create(note.clone())).unwrap();
-    };
+    let write = |name| write_note(&leader, name);
     let (mut backup, mut state) = (Vec::new(), Vec::new());
     write(0);
     leader.save(&mut backup).unwrap();

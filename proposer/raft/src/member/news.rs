@@ -86,10 +86,29 @@ fn awaited(member: &Member, members: &[MemberStatus]) -> Option<String> {
         voters().count(),
     );
     let has_leader = members.iter().any(|other| other.is_leader);
-    (!has_leader).then(|| {
-        format!(
-            "for a leader; it is in contact with {reached} of {all} voters, and {} are needed",
-            all / 2 + 1
-        )
-    })
+    (!has_leader).then(|| for_leader(reached, all))
+}
+
+fn for_leader(reached: usize, voters: usize) -> String {
+    let needed = voters / 2 + 1;
+    // A member is in contact through its own connections, but hears of a leader only through the leader's.
+    let cause = if reached >= needed && voters > 1 {
+        ". The others probably cannot connect to it, because a DNS cache still has its old IP address, or a firewall blocks its port"
+    } else {
+        ""
+    };
+    format!(
+        "for a leader; it is in contact with {reached} of {voters} voters, and {needed} are needed{cause}"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_member_that_reaches_a_majority_suspects_its_own_name() {
+        let suspects = |(reached, voters)| for_leader(reached, voters).contains("DNS");
+        assert_eq!([(1, 1), (1, 3), (2, 3)].map(suspects), [false, false, true]);
+    }
 }

@@ -1,5 +1,7 @@
 //! The builder of a member. It checks that its settings fit together, and opens the storage and the transport.
 
+mod by_address;
+
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::net::{SocketAddr, ToSocketAddrs as _};
@@ -38,6 +40,7 @@ use crate::transport::tls::Tls;
 /// | to | call |
 /// |---|---|
 /// | start or restart a member | [`members`](Self::members), [`dir`](Self::dir) and [`open`](Self::open) |
+/// | give all members the same settings but their address | [`Raft::builder_at`] in place of [`Raft::builder`] |
 /// | never begin empty after all directories were lost | also [`forbid_empty_bootstrap`](Self::forbid_empty_bootstrap) |
 /// | continue with the data of a journal | also [`take_over_from`](Self::take_over_from) |
 /// | start a new cluster from a backup | also [`backup`](Self::backup) |
@@ -54,6 +57,10 @@ pub struct RaftBuilder<T> {
 
 pub(crate) struct Settings {
     id: MemberId,
+    /// The address from which the start derives `id`, if the program has named no ID.
+    address: Option<String>,
+    /// The storage in `dir`, if it was opened to find the ID.
+    opened: Option<Storage>,
     members: Option<Vec<(MemberId, String)>>,
     pub(crate) dir: Option<PathBuf>,
     pub(crate) key: Option<Key>,
@@ -81,6 +88,8 @@ impl<T: Payload> Raft<T> {
         RaftBuilder {
             settings: Settings {
                 id,
+                address: None,
+                opened: None,
                 members: None,
                 dir: None,
                 key: None,
@@ -147,7 +156,8 @@ impl<T: Payload> RaftBuilder<T> {
     /// # Errors
     /// If a setting is missing or contradicts another one; if the list lacks this member, or contains an ID or an address twice; if the
     /// certificate or the storage cannot be read, or the key is wrong; or if the address is in use.
-    pub fn open(self) -> Result<Raft<T>, StartError> {
+    pub fn open(mut self) -> Result<Raft<T>, StartError> {
+        self.settings.find_id()?;
         let list = self.settings.list()?;
         let list = list.ok_or_else(|| invalid("`open` needs `members`"))?;
         let begin = if list.len() == 1 {
@@ -295,7 +305,8 @@ impl<T: Payload> RaftBuilder<T> {
     ///
     /// # Errors
     /// Like [`open`](Self::open), and if other members are listed.
-    pub fn bootstrap(self) -> Result<Raft<T>, StartError> {
+    pub fn bootstrap(mut self) -> Result<Raft<T>, StartError> {
+        self.settings.find_id()?;
         if self.settings.list()?.is_some_and(|list| list.len() > 1) {
             return Err(invalid(
                 "`bootstrap` creates a cluster of one member; use `open` with a list of several",
@@ -309,7 +320,8 @@ impl<T: Payload> RaftBuilder<T> {
     ///
     /// # Errors
     /// Like [`open`](Self::open), and if a backup is given.
-    pub fn join(self) -> Result<Raft<T>, StartError> {
+    pub fn join(mut self) -> Result<Raft<T>, StartError> {
+        self.settings.find_id()?;
         self.settings.refuse_backup()?;
         self.build(Begin::Join)
     }
@@ -326,7 +338,8 @@ impl<T: Payload> RaftBuilder<T> {
         since = "0.2.11",
         note = "it splits the cluster if it stays set; use `force_new_cluster_from(survivor, cluster)` and then `open`"
     )]
-    pub fn force_new_cluster(self) -> Result<Raft<T>, StartError> {
+    pub fn force_new_cluster(mut self) -> Result<Raft<T>, StartError> {
+        self.settings.find_id()?;
         self.settings.refuse_backup()?;
         if self.settings.force.is_some() {
             return Err(invalid(
@@ -500,10 +513,7 @@ impl Settings {
             check_port(address).map_err(|what| invalid(&format!("`listen`: {what}")))?;
         }
         let list = self.list()?;
-        let open_storage = |dir: &Path| match &self.storage {
-            Some(storage) => Ok(storage.clone()),
-            None => Storage::open_with(&self.storage_in(dir)?, self.key.as_ref()),
-        };
+        let open_storage = |dir| self.open_storage(dir);
         match (&self.dir, &self.transport, &self.storage) {
             (None, Some(transport), Some(storage)) => Ok((Arc::clone(transport), storage.clone())),
             (None, _, _) => Err(invalid(
@@ -541,6 +551,13 @@ impl Settings {
                 };
                 Ok((Arc::new(transport), storage))
             }
+        }
+    }
+
+    fn open_storage(&self, dir: &Path) -> Result<Storage, StartError> {
+        match self.storage.as_ref().or(self.opened.as_ref()) {
+            Some(storage) => Ok(storage.clone()),
+            None => Storage::open_with(&self.storage_in(dir)?, self.key.as_ref()),
         }
     }
 

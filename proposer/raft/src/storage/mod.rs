@@ -147,7 +147,7 @@ impl Storage {
         self.log.cluster().map(ClusterId)
     }
 
-    /// For `stated`: returns the address that the log has for a member. Reads the whole log.
+    /// Returns the address that the log has for a member. Reads the whole log.
     #[doc(hidden)]
     pub fn address_of(&self, member: MemberId) -> io::Result<Option<String>> {
         let members = self.read_members(&mut |_| {})?;

@@ -2,20 +2,26 @@
 //!
 //! | process | module | |
 //! |---|---|---|
-//! | the command | `command` | parses the arguments into a request, and prints the answer |
+//! | the command | `command`, `restore_command` | parses the arguments into a request, and prints the answer |
+//! | the command | `client` | connects |
 //! | both | `message` | the request and the answers |
 //! | the service | `socket` | listens, and gives each connection a thread |
-//! | the service | `service` | calls the store or the member |
+//! | the service | `service`, `restorer` | calls the store or the member |
 //! | both | `status` | what `status` reports, and its text |
 
 mod status;
 
 mod message;
 
+mod client;
+mod restorer;
+
 mod command;
+mod restore_command;
 mod service;
 
 mod socket;
 
 pub use command::{AdminCommand, MemberCommand};
+pub use restore_command::RestoreCommand;
 pub use socket::{AdminServer, AdminSocket};

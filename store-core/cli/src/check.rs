@@ -84,6 +84,7 @@ fn describe<S: Schema>(
         let memory = describe_memory(after.saturating_sub(before), bytes.iter().sum());
         writeln!(out, "memory:    {memory}")?;
     }
+    writeln!(out, "epoch:     {}", state.epoch())?;
     writeln!(out, "\n{:>10} {:>13}  TABLE", "OBJECTS", "BYTES")?;
     for ((name, objects), bytes) in state.table_sizes().zip(bytes) {
         writeln!(out, "{objects:>10} {bytes:>13}  {name}")?;

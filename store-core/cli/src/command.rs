@@ -1,7 +1,7 @@
 //! The command line for stored data.
 
-use std::io::{self, IsTerminal as _, Read as _, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, IsTerminal as _, Write};
+use std::path::PathBuf;
 
 use clap::Parser;
 use proposer::{JournalOptions, Key, Version};
@@ -90,15 +90,8 @@ impl DataCommand {
             key_file,
             ..
         }) = self;
-        if input::is_stdin(source) && key_file.as_deref().is_some_and(input::is_stdin) {
-            return Err(
-                "standard input cannot have both the data and the key; name a file for one".into(),
-            );
-        }
-        let (tables, key) = (
-            Table::<S>::all()?,
-            key_file.as_deref().map(read_key).transpose()?,
-        );
+        let key = input::key_of(source, key_file.as_deref())?.map(Key::from);
+        let tables = Table::<S>::all()?;
         let key = key.as_ref();
         match self {
             Self::Check { .. } => check::run(&Files::open(source, key)?, &tables, out, progress),
@@ -126,24 +119,4 @@ impl DataCommand {
         }?;
         Ok(out.flush()?)
     }
-}
-
-fn read_key(path: &Path) -> Result<Key> {
-    let mut bytes = Vec::new();
-    // The error leaves out the path, which may be a key that was given by mistake.
-    let read = input::open(path).and_then(|file| file.take(128).read_to_end(&mut bytes));
-    read.map_err(|error| format!("cannot read the file of `--key-file`: {error}"))?;
-    if let Ok(text) = str::from_utf8(&bytes).map(|text| text.trim_start_matches('\u{feff}').trim())
-        && text.len() == 64
-    {
-        let byte = |at: usize| u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok();
-        bytes = (0..32).map_while(byte).collect();
-    }
-    let key = <[u8; 32]>::try_from(bytes).map_err(|_| {
-        format!(
-            "{}: a key has 32 bytes, or 64 hexadecimal digits",
-            input::name(path)
-        )
-    })?;
-    Ok(key.into())
 }

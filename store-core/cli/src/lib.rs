@@ -11,6 +11,10 @@
 //! - `docs/limits.md`
 //! - `store-core/statehouse/guides/operating.md`
 
+#[cfg(feature = "raft")]
+mod member_settings;
+mod service_command;
+
 mod admin;
 mod command;
 
@@ -29,8 +33,11 @@ mod tables;
 mod terminal;
 mod values;
 
-pub use admin::{AdminCommand, AdminServer, AdminSocket, MemberCommand};
+pub use admin::{AdminCommand, AdminServer, AdminSocket, MemberCommand, RestoreCommand};
 pub use command::DataCommand;
+#[cfg(feature = "raft")]
+pub use member_settings::MemberSettings;
+pub use service_command::ServiceCommand;
 
 /// An error is a text for the operator.
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::io::{self, Read, Write};
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 
 use proposer::{
     AbortReason, Cluster, Confirmation, Epoch, Key, LogPosition, Payload as _, Proposer,
@@ -20,6 +20,7 @@ use crate::schema::tables::Tables;
 use crate::schema::{AnyObject as _, Schema};
 use crate::store::Store;
 use crate::view::read::Read as _;
+use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::pending::Committed;
 
 /// # Saving and restoring
@@ -102,13 +103,39 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.restore_backup(&mut from, Some(key), &mut |_| {})
     }
 
+    /// For `store-cli`: like [`Store::restore`], but shows the saved state to `confirm` first. Returns `None` if that declines.
+    #[doc(hidden)]
+    pub fn restore_if(
+        &self,
+        from: &mut dyn Read,
+        key: Option<Key>,
+        confirm: &mut dyn FnMut(&Snapshot<S>) -> bool,
+    ) -> Result<Option<Version>, RestoreStateError> {
+        let key = key.or_else(|| self.proposer().key());
+        let saved = Arc::new(self.read_saved(from, key.as_ref(), &mut |_| {})?);
+        let is_confirmed = confirm(&Snapshot::new(Arc::clone(&saved)));
+        is_confirmed.then(|| self.restore_saved(&saved)).transpose()
+    }
+
     fn restore_backup(
         &self,
         from: &mut dyn Read,
         key: Option<&Key>,
         tell: Tell<'_>,
     ) -> Result<Version, RestoreStateError> {
-        let (saved, _) = read_backup::<S>(from, key, self.view().tables().0, tell)?;
+        self.restore_saved(&self.read_saved(from, key, tell)?)
+    }
+
+    fn read_saved(
+        &self,
+        from: &mut dyn Read,
+        key: Option<&Key>,
+        tell: Tell<'_>,
+    ) -> Result<Root<S>, RestoreError> {
+        Ok(read_backup::<S>(from, key, self.view().tables().0, tell)?.0)
+    }
+
+    fn restore_saved(&self, saved: &Root<S>) -> Result<Version, RestoreStateError> {
         let is_own = self.has_passed(saved.position);
         self.replace(&saved.tables, saved.position, is_own)
     }

@@ -4,18 +4,15 @@ use std::io::{self, BufReader, IsTerminal as _, Read as _, Write};
 use std::num::NonZeroUsize;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::{Arg, ArgAction, Parser, Subcommand};
 use proposer::backup::{save_as, save_in};
 use proposer::{Epoch, Version};
 
+use crate::admin::client::{self, unanswered};
 use crate::admin::message::{self, Answer, Request};
 use crate::terminal::{exit_with, printable};
 use crate::{Result, input};
-
-/// A service that runs answers `status` at once. The other commands take as long as the state is large.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 const NO_POSITION: &str = "the service runs an earlier release, which does not tell the epoch of a backup; restart it, or name a file";
 
@@ -69,7 +66,7 @@ pub enum AdminCommand {
 pub enum MemberCommand {
     /// Add a member, and give it a vote once it has the state
     ///
-    /// Start the new member first, with an empty directory.
+    /// Start the new member first, with its certificates and no data.
     #[non_exhaustive]
     Add {
         /// An ID that the cluster has never used
@@ -87,7 +84,7 @@ pub enum MemberCommand {
     },
     /// Replace a member by a new one, for example after it has lost its disk
     ///
-    /// Start the new member first, with an empty directory. It receives the state, and then takes over the vote of the old one.
+    /// Start the new member first, with its certificates and no data. It receives the state, and then takes over the vote of the old one.
     #[non_exhaustive]
     Replace {
         /// The ID of the member that leaves
@@ -173,17 +170,7 @@ impl AdminCommand {
             }
             Self::HandOver => Request::HandOver,
         };
-        let stream = UnixStream::connect(socket).map_err(|error| {
-            let advice = match error.kind() {
-                io::ErrorKind::PermissionDenied => "run the command as the user of the service",
-                _ => "run the command beside the service and with its settings, once the service has started",
-            };
-            format!("cannot reach the service at {}: {error}; {advice}", socket.display())
-        })?;
-        stream.set_read_timeout((request == Request::Status).then_some(STATUS_TIMEOUT))?;
-        // A service that refuses the connection has said why, which the next read shows.
-        let _ = message::send(&stream, &request);
-        Ok(BufReader::new(stream))
+        client::send(socket, &request)
     }
 
     /// Copies the pieces of a backup to `backup`, and returns the other answers.
@@ -207,6 +194,7 @@ impl AdminCommand {
                 }
                 Answer::Status(status) => break printable(&status.to_string()),
                 Answer::Done(text) => break printable(&text) + "\n",
+                Answer::Ready | Answer::Comparison(_) => return Err(client::unexpected()),
                 Answer::Failed(why) => return Err(io::Error::other(why)),
             }
         };
@@ -237,16 +225,4 @@ fn with_dir_flag(backup: clap::Command) -> clap::Command {
         flag.requires(KEEP)
             .help("FILE is a directory, as in `backup --dir DIR --keep 24`"),
     )
-}
-
-fn unanswered(error: io::Error) -> io::Error {
-    match error.kind() {
-        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => io::Error::other(
-            "the service has ended before its answer; repeat the command, if necessary on another member",
-        ),
-        io::ErrorKind::WouldBlock => io::Error::other(format!(
-            "the service has not answered within {STATUS_TIMEOUT:?}; its process may be paused"
-        )),
-        _ => error,
-    }
 }

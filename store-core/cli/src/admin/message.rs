@@ -36,9 +36,14 @@ pub(super) enum Request {
         address: String,
     },
     HandOver,
+    /// After [`Answer::Ready`], the command sends the backup, and closes its half of the connection.
+    Restore {
+        is_confirmed: bool,
+        key: Option<[u8; 32]>,
+    },
 }
 
-/// Each answer but `Piece` and `Position` is the last one.
+/// The last answer is `Status`, `Done` or `Failed`.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Answer {
@@ -49,6 +54,10 @@ pub(super) enum Answer {
         epoch: u64,
         version: u64,
     },
+    /// The service waits for the backup to restore.
+    Ready,
+    /// A text that shows this backup beside the current state.
+    Comparison(String),
     Status(Box<Status>),
     /// A text for the operator.
     Done(String),
@@ -90,5 +99,9 @@ mod tests {
     fn messages_keep_their_format() {
         assert_kept(include_str!("../../tests/fixtures/admin-1.jsonl"), 6);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
+        assert_kept(
+            include_str!("../../tests/fixtures/admin-1-restore.jsonl"),
+            2,
+        );
     }
 }

@@ -7,6 +7,7 @@ use store_core::{BackupError, BackupReport, Schema, Store};
 
 use crate::Result;
 use crate::admin::message::{self, Answer, Request};
+use crate::admin::restorer::Restorer;
 use crate::admin::status::Status;
 
 const PIECE_BYTES: usize = 1 << 16;
@@ -14,6 +15,7 @@ const PIECE_BYTES: usize = 1 << 16;
 pub(super) struct Service<S: Schema> {
     pub(super) store: Store<S>,
     pub(super) member: Option<Box<dyn Member>>,
+    pub(super) restorer: Restorer,
 }
 
 /// A `Raft`, which exists only with the feature `raft`.
@@ -35,11 +37,14 @@ impl<S: Schema> Service<S> {
                 }
                 Ok(Answer::Done(format!("{report}\nepoch {epoch}")))
             }
+            (Request::Restore { is_confirmed, key }, _) => {
+                self.restorer.run(&self.store, stream, key.map(Into::into), is_confirmed).map(Answer::Done)
+            }
             (request, Some(member)) => member.carry_out(request).map(Answer::Done),
             (_, None) if self.store.cluster().is_some() => {
                 Err("the program has not given its member to the socket; it must call `AdminSocket::member`".into())
             }
-            (_, None) => Err("the service is no member of a cluster, so it has only `status` and `backup`".into()),
+            (_, None) => Err("the service is no member of a cluster, so it has only `status`, `backup` and `restore`".into()),
         }
     }
 
@@ -98,7 +103,9 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
                 Some(old),
             ),
             Request::HandOver => return hand_over(self.hand_over().wait()),
-            Request::Status | Request::Backup { .. } => unreachable!("the store answers these"),
+            Request::Status | Request::Backup { .. } | Request::Restore { .. } => {
+                unreachable!("the store answers these")
+            }
         };
         let (result, after) = (change.wait(), self.members());
         let waiting = after

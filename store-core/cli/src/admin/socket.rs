@@ -15,6 +15,7 @@ use store_core::{Schema, Store};
 
 use crate::Result;
 use crate::admin::message::{self, Answer, Request};
+use crate::admin::restorer::Restorer;
 use crate::admin::service::Service;
 
 /// Commands that run at once. Each has a thread.
@@ -56,11 +57,12 @@ struct Running {
 struct Turn(Arc<Running>);
 
 impl<S: Schema> AdminSocket<S> {
-    /// Offers `status` and `backup` for a store on any log.
+    /// Offers `status`, `backup` and `restore` for a store on any log.
     pub fn new(store: &Store<S>) -> Self {
         Self(Service {
             store: store.clone(),
             member: None,
+            restorer: Restorer::default(),
         })
     }
 

@@ -5,6 +5,8 @@ mod backups;
 mod damage;
 mod fields;
 mod import;
+mod member_settings;
+mod restore;
 mod round_trip;
 mod sources;
 mod stowed;

@@ -1,0 +1,105 @@
+//! The service's half of a restore. It reads the whole backup before it changes anything.
+
+use std::fmt::Write as _;
+use std::io::{self, BufReader};
+use std::os::unix::net::UnixStream;
+use std::sync::{Mutex, TryLockError};
+
+use proposer::{Key, RestoreError};
+use store_core::{RestoreStateError, Schema, Snapshot, Store};
+
+use crate::Result;
+use crate::admin::message::{self, Answer};
+
+/// Runs one restore at a time, because each holds a further state in memory.
+#[derive(Default)]
+pub(super) struct Restorer(Mutex<()>);
+
+impl Restorer {
+    /// Reads a backup from the stream, compares it with the state, and restores it if that is confirmed.
+    pub(super) fn run<S: Schema>(
+        &self,
+        store: &Store<S>,
+        stream: &UnixStream,
+        key: Option<Key>,
+        is_confirmed: bool,
+    ) -> Result<String> {
+        let turn = self.0.try_lock();
+        if let Err(TryLockError::WouldBlock) = turn {
+            return Err("another restore is running; try again when it has ended".into());
+        }
+        check_leader(store)?;
+        message::send(stream, &Answer::Ready)?;
+        // If the command was interrupted meanwhile, it cannot get the comparison, which cancels the restore.
+        let restored = store.restore_if(&mut BufReader::new(stream), key, &mut |saved| {
+            let comparison = Answer::Comparison(compare(&store.view(), saved));
+            message::send(stream, &comparison).is_ok() && is_confirmed
+        });
+        let why = match restored {
+            Ok(Some(version)) => {
+                let epoch = store.view().epoch();
+                return Ok(format!("restored as version {version} of epoch {epoch}"));
+            }
+            Ok(None) => {
+                "a restore loses all writes after its backup, so it needs `--yes`".to_owned()
+            }
+            Err(RestoreStateError::Saved(error)) => advise(&error),
+            Err(error) => return Err(error.into()),
+        };
+        Err(format!("nothing was changed: {why}").into())
+    }
+}
+
+/// Fails before the command has sent a large backup in vain.
+fn check_leader<S: Schema>(store: &Store<S>) -> Result {
+    let Some(cluster) = store.cluster().filter(|it| it.leading_term().is_none()) else {
+        return Ok(());
+    };
+    let stats = cluster.stats();
+    let mut others = stats.members.iter().filter(|it| it.id != stats.id);
+    let why = match others.find(|it| it.is_leader) {
+        Some(leader) => format!(
+            "run the command on member {} at {}",
+            leader.id, leader.address
+        ),
+        None => "this member knows none, and `status` shows why".to_owned(),
+    };
+    Err(format!("only the leader restores; {why}").into())
+}
+
+fn advise(error: &RestoreError) -> String {
+    match error {
+        RestoreError::MissingKey | RestoreError::WrongKey => format!("{error} (`--key-file`)"),
+        RestoreError::Io(error) if error.kind() == io::ErrorKind::WouldBlock => {
+            "the backup has stalled before its end; send it again".to_owned()
+        }
+        _ => error.to_string(),
+    }
+}
+
+/// Returns a table with the epoch, the version and the counts of both states.
+fn compare<S: Schema>(current: &Snapshot<S>, backup: &Snapshot<S>) -> String {
+    let column = |title: &str, state: &Snapshot<S>| {
+        let head = [
+            title.to_owned(),
+            state.epoch().to_string(),
+            state.version().to_string(),
+        ];
+        let counts = state.table_sizes().map(|(_, len)| len.to_string());
+        head.into_iter().chain(counts).collect::<Vec<_>>()
+    };
+    let mut names = ["", "epoch", "version"].map(str::to_owned).to_vec();
+    names.extend(
+        current
+            .table_sizes()
+            .map(|(name, _)| format!("table {name}")),
+    );
+    let (current, backup) = (column("CURRENT", current), column("BACKUP", backup));
+    let [first, second] =
+        [&names, &current].map(|it| it.iter().map(String::len).fold(0, usize::max));
+    let mut text = String::new();
+    for ((name, current), backup) in names.iter().zip(current).zip(backup) {
+        _ = writeln!(text, "{name:first$}  {current:second$}  {backup}");
+    }
+    text
+}

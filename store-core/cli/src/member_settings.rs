@@ -1,0 +1,135 @@
+//! The settings of a member, from flags or the environment, and the member that they describe.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+use proposer_raft::{ClusterId, IdentityFiles, MemberId, Raft, RaftBuilder};
+use store_core::{Changes, Schema, Store};
+
+use crate::Result;
+use crate::admin::{AdminServer, AdminSocket};
+
+/// The [flags and variables](crate#the-settings-of-a-member) of a member. Mount them with `#[command(flatten)]`. Needs the feature `raft`.
+///
+/// No flag is required until you call [`builder`](Self::builder), so subcommands work without them.
+#[derive(Clone, Debug, Args)]
+#[command(about = None, long_about = None)]
+pub struct MemberSettings {
+    /// The members, separated by commas. Each is ID=HOST:PORT
+    #[arg(long, env = "MEMBERS", value_delimiter = ',', value_parser = member)]
+    members: Vec<(MemberId, String)>,
+    /// The HOST:PORT of this member in that list
+    #[arg(long, env = "ADDRESS")]
+    address: Option<String>,
+    /// Where to listen for the other members
+    #[arg(long, env = "LISTEN_MEMBERS", default_value = "0.0.0.0:7100")]
+    listen_members: String,
+    /// The directory for the log, and for the socket of the subcommands
+    #[arg(long, env = "DATA_DIR", default_value = "/data", global = true)]
+    data_dir: PathBuf,
+    /// The directory with `tls.crt`, `tls.key` and `ca.crt`
+    #[arg(long, env = "TLS_DIR", default_value = "/tls")]
+    tls_dir: PathBuf,
+    /// A DNS name that only the certificates of the members contain
+    #[arg(long, env = "TLS_NAME", default_value = "member")]
+    tls_name: String,
+    /// The quota for the encoded state, in MiB
+    #[arg(long, env = "QUOTA_MIB", default_value_t = 48)]
+    quota_mib: u32,
+    /// Allow an empty cluster to be bootstrapped. Set this only for the first start
+    #[arg(long, env = "CREATE")]
+    create: bool,
+    /// After a majority is lost for good, end the cluster CLUSTER, and continue with the member ID alone
+    #[arg(long, env = "FORCE", value_name = "ID@CLUSTER")]
+    force: Option<String>,
+    /// Bootstrap the cluster from this backup. Only the member with the smallest ID reads it, and only if it has no log
+    #[arg(long, env = "FROM_BACKUP", value_name = "FILE")]
+    from_backup: Option<String>,
+}
+
+impl MemberSettings {
+    /// Returns the builder of the member, on which you can set anything else, such as a key. Pass it to [`start`](Self::start).
+    ///
+    /// The member finds its ID as [`Raft::builder_at`] describes.
+    ///
+    /// # Errors
+    /// If the list or the address is missing, or the force is malformed.
+    pub fn builder<S: Schema>(&self) -> Result<RaftBuilder<Changes<S>>> {
+        let first = self.members.iter().min();
+        let (_, first) = first.ok_or("no members are listed; set `--members` or MEMBERS")?;
+        let address = given(self.address.as_deref());
+        let address = address.ok_or("this member has no address; set `--address` or ADDRESS")?;
+        let mut builder = Raft::builder_at(address)
+            .members(&self.members)
+            .dir(&self.data_dir)
+            .listen(&self.listen_members)
+            .identity_files(IdentityFiles {
+                certificate: self.tls_dir.join("tls.crt"),
+                key: self.tls_dir.join("tls.key"),
+                authority: self.tls_dir.join("ca.crt"),
+                name: self.tls_name.clone(),
+            });
+        if !self.create {
+            builder = builder.forbid_empty_bootstrap();
+        }
+        if let Some(text) = given(self.force.as_deref()) {
+            let (survivor, ended) = force(text).map_err(|error| format!("FORCE: {error}"))?;
+            builder = builder.force_new_cluster_from(survivor, ended);
+        }
+        if let Some(file) = given(self.from_backup.as_deref()).filter(|_| first == address) {
+            builder = builder.backup(file);
+        }
+        Ok(builder)
+    }
+
+    /// Opens the member and its store, sets the quota, and listens at the [socket](Self::socket) until the server is dropped.
+    ///
+    /// If your store needs options, take these steps yourself, with [`quota`](Self::quota) and [`AdminSocket`].
+    ///
+    /// # Errors
+    /// If one of these steps fails. The text says what to do.
+    ///
+    /// # Blocking
+    /// Blocks until the stored state is loaded. It waits for no other member, except in a force.
+    pub fn start<S: Schema>(
+        &self,
+        builder: RaftBuilder<Changes<S>>,
+    ) -> Result<(Store<S>, AdminServer)> {
+        let raft = Arc::new(builder.open()?);
+        let store = Store::new(Arc::clone(&raft))?;
+        store.set_quota(Some(self.quota()));
+        let admin = AdminSocket::new(&store).member(&raft);
+        Ok((store, admin.listen(self.socket())?))
+    }
+
+    /// Returns the path of the socket for the subcommands.
+    #[must_use]
+    pub fn socket(&self) -> PathBuf {
+        self.data_dir.join("admin.sock")
+    }
+
+    /// Returns the quota in bytes.
+    #[must_use]
+    pub fn quota(&self) -> u64 {
+        u64::from(self.quota_mib) << 20
+    }
+}
+
+/// A variable that is empty counts as not set.
+fn given(text: Option<&str>) -> Option<&str> {
+    text.filter(|text| !text.is_empty())
+}
+
+fn member(text: &str) -> Result<(MemberId, String)> {
+    let (id, address) = text.trim().split_once('=').ok_or("write ID=HOST:PORT")?;
+    Ok((MemberId::new(id.parse()?), address.to_owned()))
+}
+
+fn force(text: &str) -> Result<(MemberId, ClusterId)> {
+    let (id, cluster) = text
+        .trim()
+        .split_once('@')
+        .ok_or("write ID@CLUSTER, as `status` shows them")?;
+    Ok((MemberId::new(id.parse()?), cluster.parse()?))
+}

@@ -62,6 +62,7 @@ mod fingerprint;
 
 mod clock;
 mod leading;
+mod shutdown;
 
 mod request_id;
 
@@ -111,6 +112,7 @@ pub use reconciler::status::{ReconcilerStats, ReconcilerStatus, ReconcilerStoppe
 pub use reconciler::trigger::Trigger;
 pub use refusal::{ExecuteError, Refusal};
 pub use request_id::{InvalidRequestId, RequestId};
+pub use shutdown::Shutdown;
 pub use store_refusal::StoreRefusal;
 #[expect(deprecated, reason = "released programs use them")]
 pub use text_command::{CallError, Command};

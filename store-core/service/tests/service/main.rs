@@ -22,5 +22,6 @@ mod refusals;
 mod releases;
 mod replies;
 mod retries;
+mod shutdown;
 mod slow_command;
 mod support;

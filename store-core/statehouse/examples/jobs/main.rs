@@ -150,7 +150,7 @@ use axum::response::Response;
 use axum::routing::{get, put};
 use axum::{Json, Router};
 use statehouse::inspect::{Feed, HttpError};
-use tokio::signal::unix::{SignalKind, signal};
+use statehouse::service::Shutdown;
 
 async fn send(
     commands: extract::State<Commands<Request>>,
@@ -177,15 +177,6 @@ async fn events(
     feed.stream(Job::BY_WORKER.eq(&worker), &headers)
 }
 
-/// Returns a future that completes some seconds after SIGTERM.
-fn after_sigterm(seconds: u64) -> std::io::Result<impl Future<Output = ()>> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    Ok(async move {
-        terminate.recv().await;
-        tokio::time::sleep(std::time::Duration::from_secs(seconds)).await;
-    })
-}
-
 #[tokio::main]
 async fn main() {
     if let Err(error) = serve().await {
@@ -196,7 +187,7 @@ async fn main() {
 
 async fn serve() -> Result<(), Failure> {
     // Before the start, because the first process of a container ignores a signal without a handler.
-    let (sigterm, deadline) = (after_sigterm(0)?, after_sigterm(5)?);
+    let shutdown = Shutdown::on_sigterm(std::time::Duration::from_secs(5))?;
     let store = open("data")?;
     let watched = store.clone();
     std::thread::spawn(move || watch_workers(&watched, |all| println!("{} workers", all.len())));
@@ -212,13 +203,13 @@ async fn serve() -> Result<(), Failure> {
         )
         .route("/workers/{name}/jobs", get(jobs))
         .route("/workers/{name}/events", get(events))
-        .with_state(Feed::new(&store).stop_on(after_sigterm(0)?))
+        .with_state(Feed::new(&store).stop_on(shutdown.begun()))
         .merge(statehouse::inspect::probes(&store)) // `/healthz` and `/readyz`.
-        .nest_service("/inspect", inspector.stop_on(after_sigterm(0)?).router());
+        .nest_service("/inspect", inspector.stop_on(shutdown.begun()).router());
     let listener = tokio::net::TcpListener::bind("127.0.0.1:8100").await?;
     tokio::select! {
-        served = axum::serve(listener, routes).with_graceful_shutdown(sigterm) => served?,
-        () = deadline => {} // A stalled client would block the shutdown forever.
+        served = axum::serve(listener, routes).with_graceful_shutdown(shutdown.begun()) => served?,
+        () = shutdown.deadline() => {} // A stalled client would block the shutdown forever.
         end = reconciler.run(|item| run_job(&store, item)) => return Err(end.into()), // The store has stopped.
     }
     store.close();

@@ -14,6 +14,7 @@ use store_service::{Commands, Receipt, ReconcilerStatus, TypedCommand};
 
 use crate::changes::Stop;
 use crate::metrics::Metrics;
+use crate::probes::probes;
 use crate::routes::{self, Tables};
 use crate::table::{Table, key_text, parse, to_json};
 
@@ -112,6 +113,12 @@ impl<S: Schema> Inspector<S> {
     /// `Router::nest`, axum does not find the page if its address ends with a slash.
     pub fn router(self) -> Router {
         routes::router(self.metrics, self.tables, self.token, self.stop)
+    }
+
+    /// Returns the [`probes`] and `/metrics`, with the commands and reconcilers that you have added so far. These routes show no objects
+    /// and need no token, so they suit a port that the whole network can reach.
+    pub fn monitoring(&self) -> Router {
+        probes(&self.metrics.store).route("/metrics", routes::metrics(self.metrics.clone()))
     }
 
     fn add<O: Kind<S>>(mut self, table: Table<O>) -> Self {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
@@ -112,7 +113,7 @@ const RECEIPT: &[Metric<Duration>] = &[
 pub struct Metrics<S: Schema> {
     pub(crate) store: Store<S>,
     pub(crate) reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
-    commands: Option<Box<dyn AnyCommands>>,
+    commands: Option<Arc<dyn AnyCommands>>,
 }
 
 /// [`Commands`] of any type.
@@ -144,7 +145,7 @@ impl<S: Schema> Metrics<S> {
     where
         Receipt: Kind<S>,
     {
-        self.commands = Some(Box::new(commands.clone()));
+        self.commands = Some(Arc::new(commands.clone()));
         self
     }
 
@@ -152,6 +153,16 @@ impl<S: Schema> Metrics<S> {
     pub fn reconciler(mut self, name: &'static str, status: ReconcilerStatus) -> Self {
         self.reconcilers.insert(name, status);
         self
+    }
+}
+
+impl<S: Schema> Clone for Metrics<S> {
+    fn clone(&self) -> Self {
+        Self {
+            store: self.store.clone(),
+            reconcilers: self.reconcilers.clone(),
+            commands: self.commands.clone(),
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use axum::http::header::{
 };
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use axum::{Json, Router};
 use futures_util::StreamExt as _;
 use prometheus_client::encoding::text::encode;
@@ -39,7 +39,6 @@ struct Api<S: Schema> {
     store: Store<S>,
     tables: Tables<S>,
     reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
-    registry: Registry,
     streams: Arc<Semaphore>,
     stop: Stop,
 }
@@ -76,20 +75,18 @@ pub(crate) fn router<S: Schema>(
     token: Option<Arc<str>>,
     stop: Stop,
 ) -> Router {
-    let mut api = Api {
+    let api = Api {
         store: source.store.clone(),
         tables,
         reconcilers: source.reconcilers.clone(),
-        registry: Registry::default(),
         streams: Arc::new(Semaphore::new(STREAMS_MAX)),
         stop,
     };
-    api.registry.register_collector(Box::new(source));
     Router::new()
         .route("/api/overview", get(overview))
         .route("/api/tables/{table}", get(rows))
         .route("/api/tables/{table}/changes", get(follow))
-        .route("/metrics", get(metrics))
+        .route("/metrics", metrics(source))
         .route_layer(from_fn_with_state(token, guard))
         .route("/", get(page::response()))
         .with_state(Arc::new(api))
@@ -235,9 +232,16 @@ fn line<S: Schema>(
     json!({ "position": position, "changes": changes.collect::<Value>() })
 }
 
-async fn metrics<S: Schema>(State(api): State<Arc<Api<S>>>) -> Result<Response, StatusCode> {
+/// Returns the handler of `/metrics`.
+pub(crate) fn metrics<S: Schema, T>(source: Metrics<S>) -> MethodRouter<T> {
+    let mut registry = Registry::default();
+    registry.register_collector(Box::new(source));
+    get(scrape).with_state(Arc::new(registry))
+}
+
+async fn scrape(State(registry): State<Arc<Registry>>) -> Result<Response, StatusCode> {
     let mut text = String::new();
-    encode(&mut text, &api.registry).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    encode(&mut text, &registry).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     Ok(([(CONTENT_TYPE, kind)], text).into_response())
 }

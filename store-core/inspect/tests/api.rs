@@ -506,3 +506,18 @@ async fn the_page_and_a_feed_show_the_value_of_a_stowed_field() {
     let portion = String::from_utf8(portion.unwrap().unwrap().into()).unwrap();
     assert!(portion.contains(expected), "{portion}");
 }
+
+#[tokio::test]
+async fn the_routes_for_monitoring_show_no_objects_and_need_no_token() {
+    let (store, _) = start();
+    let status = Reconciler::new(&store, Query::<User>::all()).status();
+    let inspector = Inspector::new(&store).table::<User>().token("another");
+    let monitoring = inspector.reconciler("users", status).monitoring();
+    let router = Router::new().nest_service("/inspect", monitoring);
+    assert_eq!(text(&router, "/readyz", 200).await, "ok\n");
+    let metrics = text(&router, "/metrics", 200).await;
+    assert!(metrics.contains("reconciler=\"users\""), "{metrics}");
+    for path in ["/", "/api/overview", "/api/tables/user"] {
+        text(&router, path, 404).await;
+    }
+}

@@ -69,6 +69,9 @@ pub mod operating {}
 /// [backups]: crate::operating#backups
 /// [rule for a force]: crate::operating#forcing-a-new-cluster
 /// [Choosing a quota]: crate::operating#choosing-a-quota
+/// [restoring]: crate::operating#restoring
+/// [settings and subcommands]: crate::cli
+/// [Changing a table]: crate::store::guides::changing_a_table
 ///
 #[doc = include_str!("../guides/kubernetes.md")]
 pub mod kubernetes {}

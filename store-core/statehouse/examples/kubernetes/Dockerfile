@@ -1,4 +1,4 @@
-# In the root of the repository: docker build -f store-core/statehouse/examples/kubernetes/Dockerfile -t jobs:1 .
+# In the root of the repository: docker buildx build --load -f store-core/statehouse/examples/kubernetes/Dockerfile -t jobs:1 .
 FROM rust:1-trixie AS build
 WORKDIR /source
 COPY . .

@@ -1,4 +1,4 @@
-# Rules for Prometheus. They expect that it scrapes /inspect/metrics of each pod, also if that is not ready, under the job `jobs`.
+# Rules for Prometheus. They expect that it scrapes /metrics on port 8101 of each pod, also if that is not ready, under the job `jobs`.
 groups:
   - name: jobs
     rules:
@@ -52,3 +52,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The service has had more than one cluster or epoch within a day. Unless you have restored or forced it, it may have lost data.
+      - alert: JobsMembersDiffer
+        expr: max by (member, table) (raft_member_differs{job="jobs"}) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: Member {{ $labels.member }} differs from the others in the table {{ $labels.table }}.
+      - alert: JobsBackupOverdue
+        # The metric comes from kube-state-metrics. The alert fires three hours after the last backup, and also if there is none.
+        expr: absent(time() - kube_cronjob_status_last_successful_time{namespace="prod", cronjob="jobs-backup"} < 90 * 60)
+        for: 90m
+        labels: { severity: warning }
+        annotations:
+          summary: The hourly backup is overdue.

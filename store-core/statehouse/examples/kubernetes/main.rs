@@ -1,111 +1,77 @@
 //! A replicated service as the program of a `StatefulSet`. The guide "Running in Kubernetes" explains it and the files beside it.
 
 mod service;
-mod settings;
 #[cfg(test)]
 mod tests;
 
-use std::io::{self, IsTerminal as _};
-use std::process;
-use std::sync::Arc;
 use std::time::Duration;
 
-use clap::Parser as _;
-use statehouse::cli::AdminSocket;
-use statehouse::inspect::{Feed, probes};
-use statehouse::prelude::*;
-use statehouse::service::compare_members;
-use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::SetOnce;
+use clap::Parser;
+use statehouse::cli::{MemberSettings, ServiceCommand};
+use statehouse::service::{Failure, Shutdown, compare_members};
 use tracing_subscriber::EnvFilter;
 
-use crate::service::{Job, Tables};
-use crate::settings::{Command, Settings};
-
-/// How long requests may take after SIGTERM. A stalled client would block the shutdown forever.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(4);
-
-/// Set once the service is to stop.
-type Stop = Arc<SetOnce<()>>;
-
-fn main() {
-    let settings = Settings::parse();
-    match &settings.command {
-        Some(Command::Admin(command)) => command.run_and_exit(settings.socket()),
-        Some(Command::Data(command)) => command.run_and_exit::<Tables>(),
-        None => run(settings),
-    }
+/// Runs jobs, on several members
+#[derive(Parser)]
+#[command(name = "jobs")]
+struct Settings {
+    #[command(flatten)]
+    member: MemberSettings,
+    /// Where to serve the API and the probes
+    #[arg(long, env, default_value = "0.0.0.0:8100")]
+    listen_http: String,
+    /// Where to serve the probes and the metrics, which show no objects
+    #[arg(long, env, default_value = "0.0.0.0:8101")]
+    listen_monitoring: String,
+    /// Where to serve the live page, which shows all objects
+    #[arg(long, env, default_value = "127.0.0.1:8102")]
+    listen_page: String,
+    #[command(subcommand)]
+    command: Option<ServiceCommand>,
 }
 
-/// Ends the process itself, because dropping the runtime would wait for a start that SIGTERM has interrupted.
 #[tokio::main]
-async fn run(settings: Settings) -> ! {
-    // First, because the first process of a container ignores each signal for which it has no handler.
-    let (mut terminate, stop) = (
-        signal(SignalKind::terminate()).expect("a runtime"),
-        Stop::default(),
-    );
-    let stopping = Arc::clone(&stop);
-    tokio::spawn(async move { terminate.recv().await.map(|()| stopping.set(())) });
-
+async fn main() -> std::io::Result<()> {
+    let settings = Settings::parse();
+    if let Some(command) = &settings.command {
+        command.run_and_exit::<service::Tables>(settings.member.socket());
+    }
+    let shutdown = Shutdown::on_sigterm(Duration::from_secs(4))?;
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| "info,openraft=off".into());
     let log = tracing_subscriber::fmt().with_env_filter(filter);
-    log.with_ansi(io::stdout().is_terminal()).init();
-    if let Err(error) = serve(settings, stop).await {
-        eprintln!("error: {error}");
-        process::exit(1);
-    }
-    process::exit(0)
+    log.with_ansi(false).init();
+    let served = serve(settings, shutdown).await;
+    let served = served.inspect_err(|error| eprintln!("error: {error}"));
+    std::process::exit(served.is_err().into()) // Dropping the runtime would wait for an interrupted start.
 }
 
-async fn serve(settings: Settings, stop: Stop) -> Result<(), Failure> {
-    let stopped = || {
-        let stop = Arc::clone(&stop);
-        async move { *stop.wait().await }
-    };
-    let of_member = settings.clone();
-    let start = tokio::task::spawn_blocking(move || {
-        let raft = Arc::new(of_member.open()?);
-        Ok::<_, Failure>((Store::new(Arc::clone(&raft))?, raft))
-    });
-    let (store, raft) = tokio::select! {
+async fn serve(settings: Settings, shutdown: Shutdown) -> Result<(), Failure> {
+    let member = settings.member;
+    let start = tokio::task::spawn_blocking(move || member.start(member.builder()?));
+    let (store, _admin) = tokio::select! {
         started = start => started??,
-        () = stopped() => return Ok(()), // An interrupted start is as safe as a crash.
+        () = shutdown.begun() => return Ok(()), // An interrupted start is as safe as a crash.
     };
-    store.set_quota(Some(u64::from(settings.quota_mib) << 20));
-    let _admin = AdminSocket::new(&store)
-        .member(&raft)
-        .listen(settings.socket())?;
-    tokio::spawn(compare_members(
-        &store,
-        env!("CARGO_PKG_VERSION"),
-        Duration::from_mins(10),
-    ));
+    let release = env!("CARGO_PKG_VERSION");
+    tokio::spawn(compare_members(&store, release, Duration::from_mins(10)));
 
-    let (commands, reconciler) = (
-        Commands::new(&store),
-        Reconciler::new(&store, service::waiting()),
-    );
-    let inspector = Inspector::new(&store)
-        .table::<Job>()
-        .commands(&commands)
-        .reconciler("jobs", reconciler.status());
-    let routes = service::routes(commands, Feed::new(&store).stop_on(stopped()))
-        .merge(probes(&store))
-        .nest_service("/inspect", inspector.stop_on(stopped()).router());
-    let listener = TcpListener::bind(&settings.listen_http).await;
-    let listener =
-        listener.map_err(|error| format!("cannot listen at {}: {error}", settings.listen_http))?;
-    let deadline = async {
-        stopped().await;
-        tokio::time::sleep(DRAIN_TIMEOUT).await;
-    };
+    let (api, inspector, work) = service::build(&store, &shutdown);
+    let api = listen(&settings.listen_http, api, &shutdown);
+    let metrics = inspector.monitoring();
+    let metrics = listen(&settings.listen_monitoring, metrics, &shutdown);
+    let page = listen(&settings.listen_page, inspector.router(), &shutdown);
     tokio::select! {
-        served = axum::serve(listener, routes).with_graceful_shutdown(stopped()) => served?,
-        () = deadline => {}
-        end = reconciler.run(|item| service::run_job(&store, item)) => return Err(end.into()), // The store has stopped.
+        served = async { tokio::try_join!(api, metrics, page) } => served.map(drop)?,
+        () = shutdown.deadline() => {} // A stalled client would block the shutdown forever.
+        failure = work => return Err(failure), // The store has stopped.
     }
     store.close(); // A leader hands over here.
     Ok(())
+}
+
+async fn listen(address: &str, routes: axum::Router, shutdown: &Shutdown) -> Result<(), Failure> {
+    let listener = tokio::net::TcpListener::bind(address).await;
+    let listener = listener.map_err(|error| format!("cannot listen at {address}: {error}"))?;
+    let server = axum::serve(listener, routes);
+    Ok(server.with_graceful_shutdown(shutdown.begun()).await?)
 }

@@ -30,6 +30,21 @@ spec:
   ports:
     - { name: http, port: 80, targetPort: http }
 ---
+# It has an effect only if the cluster's network plugin enforces policies.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: jobs, namespace: prod }
+spec:
+  podSelector:
+    matchLabels: { app: jobs }
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{ port: 7100 }]
+      from: [{ podSelector: { matchLabels: { app: jobs } } }]
+    - ports: [{ port: 8100 }]
+      from: [{ podSelector: { matchLabels: { jobs-client: "true" } } }]
+    - ports: [{ port: 8101 }]
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: { name: jobs, namespace: prod }
@@ -81,25 +96,27 @@ spec:
                 fieldRef: { fieldPath: metadata.name }
             - name: ADDRESS
               value: $(POD_NAME).jobs.prod.svc.cluster.local:7100
+            - { name: MALLOC_ARENA_MAX, value: "2" }
           ports:
             - { name: members, containerPort: 7100 }
             - { name: http, containerPort: 8100 }
+            - { name: monitoring, containerPort: 8101 }
           startupProbe:
-            httpGet: { path: /healthz, port: http }
+            httpGet: { path: /healthz, port: monitoring }
             periodSeconds: 1
             failureThreshold: 600
           livenessProbe:
-            httpGet: { path: /healthz, port: http }
+            httpGet: { path: /healthz, port: monitoring }
             timeoutSeconds: 5
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: /readyz, port: monitoring }
             periodSeconds: 2
             timeoutSeconds: 2
           lifecycle:
             preStop:
               sleep: { seconds: 5 }
           resources:
-            requests: { cpu: "1", memory: 1Gi }
+            requests: { cpu: 300m, memory: 1Gi }
             limits: { memory: 1Gi }
           securityContext:
             allowPrivilegeEscalation: false

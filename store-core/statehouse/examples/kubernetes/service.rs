@@ -6,9 +6,9 @@ use axum::response::Response;
 use axum::routing::{get, put};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
-use statehouse::inspect::{Feed, HttpError};
+use statehouse::inspect::{Feed, HttpError, probes};
 use statehouse::prelude::*;
-use statehouse::service::StoreRefusal;
+use statehouse::service::{Shutdown, StoreRefusal};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 pub(crate) struct Job {
@@ -23,7 +23,7 @@ schema! { pub(crate) struct Tables { Job, Receipt } }
 
 /// Creates the job with this ID.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Submit(u64);
+struct Submit(u64);
 
 impl TypedCommand for Submit {
     type Schema = Tables;
@@ -40,12 +40,27 @@ impl TypedCommand for Submit {
     }
 }
 
-/// Returns the jobs that the reconciler runs.
-pub(crate) fn waiting() -> Query<Job> {
-    Job::BY_IS_DONE.eq(&false)
+/// Returns the API, the inspector, and the work that runs until the store stops. The API has no authentication, so add yours.
+pub(crate) fn build(
+    store: &Store<Tables>,
+    shutdown: &Shutdown,
+) -> (Router, Inspector<Tables>, impl Future<Output = Failure>) {
+    let commands = Commands::new(store);
+    let reconciler = Reconciler::new(store, Job::BY_IS_DONE.eq(&false));
+    let inspector = Inspector::new(store)
+        .table::<Job>()
+        .commands(&commands)
+        .reconciler("jobs", reconciler.status())
+        .stop_on(shutdown.begun());
+    let feed = Feed::new(store).stop_on(shutdown.begun());
+    let api = probes(store)
+        .route("/requests/{id}", put(send).with_state(commands))
+        .route("/jobs", get(jobs).with_state(feed));
+    let work = async { reconciler.run(|item| run_job(store, item)).await.into() };
+    (api, inspector, work)
 }
 
-pub(crate) async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
+async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
     if !item.is_gone {
         let id = item.object.id;
         store
@@ -53,13 +68,6 @@ pub(crate) async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Ne
             .await?;
     }
     Ok(Next::Done)
-}
-
-/// Returns the API. It has no authentication, so add yours.
-pub(crate) fn routes(commands: Commands<Submit>, feed: Feed<Job, Tables>) -> Router {
-    Router::new()
-        .route("/requests/{id}", put(send).with_state(commands))
-        .route("/jobs", get(jobs).with_state(feed))
 }
 
 async fn send(

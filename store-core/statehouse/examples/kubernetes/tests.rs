@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::TcpListener;
 
-use clap::{CommandFactory as _, Parser as _};
+use clap::CommandFactory as _;
 use statehouse::cli::AdminCommand;
 use statehouse::raft::Authority;
 
@@ -28,7 +28,12 @@ fn each_variable_of_the_manifest_is_a_setting() {
         .filter(is_variable)
         .filter(|word| !known.contains(word))
         .collect();
-    assert_eq!(unknown, ["POD_NAME"]);
+    assert_eq!(unknown, ["POD_NAME", "MALLOC_ARENA_MAX"]);
+}
+
+#[test]
+fn a_service_needs_at_most_eighty_lines_beside_its_own() {
+    assert!(include_str!("main.rs").lines().count() <= 80);
 }
 
 #[tokio::test]
@@ -42,11 +47,12 @@ async fn a_member_answers_its_subcommands_until_it_is_stopped() -> Result<(), Fa
     ] {
         fs::rename(dir.path().join(written), dir.path().join(mounted))?;
     }
-    let (path, stop) = (dir.path().display(), Stop::default());
+    let (path, stop) = (dir.path().display(), Shutdown::new(Duration::from_mins(1)));
     let (socket, service) = loop {
         let free = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
         let flags = format!(
-            "--create --members 7=pod:7100 --address pod:7100 --listen-members {free} --listen-http 127.0.0.1:0"
+            "--create --members 7=pod:7100 --address pod:7100 --listen-members {free} --listen-http 127.0.0.1:0 \
+             --listen-monitoring 127.0.0.1:0 --listen-page 127.0.0.1:0"
         );
         let dirs = [format!("--data-dir={path}"), format!("--tls-dir={path}")];
         let words = ["jobs"]
@@ -55,8 +61,8 @@ async fn a_member_answers_its_subcommands_until_it_is_stopped() -> Result<(), Fa
             .map(str::to_owned);
         let settings = Settings::try_parse_from(words.chain(dirs))?;
         let (socket, service) = (
-            settings.socket(),
-            tokio::spawn(serve(settings, Arc::clone(&stop))),
+            settings.member.socket(),
+            tokio::spawn(serve(settings, stop.clone())),
         );
         while !socket.exists() && !service.is_finished() {
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -75,7 +81,7 @@ async fn a_member_answers_its_subcommands_until_it_is_stopped() -> Result<(), Fa
         text.contains("7   leader") && text.contains("certificate  expires in"),
         "{text}"
     );
-    stop.set(())?;
+    stop.begin();
     service.await??;
     assert!(!socket.exists());
     Ok(())

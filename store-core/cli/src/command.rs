@@ -69,7 +69,11 @@ impl DataCommand {
     /// terminal.
     pub fn run_and_exit<S: Schema>(&self) -> ! {
         let progress = Progress::new(io::stderr().is_terminal(), io::stdout().is_terminal());
-        exit_with(self.run_with::<S>(&mut io::stdout().lock(), progress))
+        let (Self::Check { source, .. }
+        | Self::Export { source, .. }
+        | Self::Import { file: source, .. }) = self;
+        let result = self.run_with::<S>(&mut io::stdout().lock(), progress);
+        exit_with(input::finish(source, result))
     }
 
     /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.

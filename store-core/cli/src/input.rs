@@ -1,10 +1,16 @@
 //! The files that the commands read. The name `-` stands for standard input.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, IsTerminal as _, Read};
 use std::path::Path;
+use std::sync::mpsc;
+use std::time::Duration;
 
 use crate::Result;
+
+/// The rest of an input is discarded up to this size, unless it pauses for this long.
+const REST_BYTES_MAX: u64 = 2 << 30;
+const REST_PAUSE_MAX: Duration = Duration::from_secs(2);
 
 pub(crate) fn is_stdin(path: &Path) -> bool {
     path.as_os_str() == "-"
@@ -55,4 +61,38 @@ fn read_key(path: &Path) -> Result<[u8; 32]> {
         )
     })?;
     Ok(key)
+}
+
+/// Discards the rest of standard input, if a command that reads it has failed. `kubectl exec -i` can hang for ever, and show no error, if
+/// the process exits before it has read its input.
+pub(crate) fn finish(source: &Path, result: Result) -> Result {
+    if result.is_err() && is_stdin(source) && !io::stdin().is_terminal() {
+        discard(io::stdin());
+    }
+    result
+}
+
+fn discard(rest: impl Read + Send + 'static) {
+    let (progress, has_read) = mpsc::channel();
+    _ = proposer::threads::builder("input").spawn(move || {
+        let (mut rest, mut buffer) = (rest.take(REST_BYTES_MAX), vec![0; 1 << 16]);
+        while matches!(rest.read(&mut buffer), Ok(1..)) && progress.send(()).is_ok() {}
+    });
+    while has_read.recv_timeout(REST_PAUSE_MAX).is_ok() {}
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+
+    #[test]
+    fn the_rest_is_read_but_an_open_pipe_does_not_keep_the_command() {
+        let (rest, mut sender) = io::pipe().unwrap();
+        let sending =
+            std::thread::spawn(move || sender.write_all(&vec![0; 1 << 20]).map(|()| sender));
+        discard(rest);
+        assert!(sending.join().unwrap().is_ok());
+    }
 }

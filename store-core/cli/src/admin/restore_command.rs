@@ -39,7 +39,8 @@ impl RestoreCommand {
             let what = "a terminal would damage the backup; redirect the input, and give `kubectl exec` or `docker exec` no `-t`";
             exit_with(Err(what.into()));
         }
-        exit_with(self.run(socket, io::stdout().lock()))
+        let result = self.run(socket, io::stdout().lock());
+        exit_with(input::finish(&self.file, result))
     }
 
     /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.

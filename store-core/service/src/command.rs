@@ -90,7 +90,7 @@ pub enum CommandError<E> {
         /// Its size.
         bytes: usize,
     },
-    /// The command has returned [`ExecuteError::Failed`] or panicked, its changes or its result exceed a limit, or it or its result cannot
+    /// The command has returned [`ExecuteError::Failed`] or panicked, its result exceeds a limit, or it or its result cannot
     /// be encoded or decoded. No receipt is stored.
     #[error("the command failed and changed nothing; the server's log has the cause")]
     Failed {
@@ -130,6 +130,22 @@ pub enum CommandError<E> {
         /// The quota in bytes.
         quota: u64,
     },
+    /// The changes of the command do not fit into one transaction of the log. No receipt is stored.
+    #[error("the command would write {bytes} bytes, and the maximum is {max}; split it")]
+    ChangesTooLarge {
+        /// The encoded size of its changes and its receipt.
+        bytes: usize,
+        /// The limit of the log.
+        max: usize,
+    },
+    /// The command exceeds [`transaction_changes_max`](store_core::StoreOptions::transaction_changes_max). No receipt is stored.
+    #[error("the command would make {changes} changes, and the maximum is {max}; split it")]
+    TooManyChanges {
+        /// The number of its changes, including those of receipts.
+        changes: usize,
+        /// The limit of the store.
+        max: usize,
+    },
 }
 
 impl<E: Refusal> CommandError<E> {
@@ -139,7 +155,7 @@ impl<E: Refusal> CommandError<E> {
     /// |---|---|
     /// | `Refused` | [`Refusal::http_status`] |
     /// | `IdReused`, `UnreadableRefusal` | 409 |
-    /// | `TooLarge` | 413 |
+    /// | `TooLarge`, `ChangesTooLarge`, `TooManyChanges` | 413 |
     /// | `Failed`, `UnreadableReply` | 500 |
     /// | `Unavailable`, `Unknown` | 503 |
     /// | `OverQuota` | 507 |
@@ -148,7 +164,9 @@ impl<E: Refusal> CommandError<E> {
         match self {
             Self::Refused(refusal) => refusal.http_status(),
             Self::IdReused | Self::UnreadableRefusal { .. } => 409,
-            Self::TooLarge { .. } => 413,
+            Self::TooLarge { .. } | Self::ChangesTooLarge { .. } | Self::TooManyChanges { .. } => {
+                413
+            }
             Self::Failed { .. } | Self::UnreadableReply { .. } => 500,
             Self::Unavailable(_) | Self::Unknown(_) => 503,
             Self::OverQuota { .. } => 507,

@@ -25,7 +25,7 @@ pub struct CommandStats {
     pub refused: u64,
     /// Total number of calls that ended with [`CommandError::IdReused`].
     pub id_reused: u64,
-    /// Total number of calls that ended with [`CommandError::Failed`] or [`CommandError::TooLarge`].
+    /// Total number of calls that ended with [`CommandError::Failed`], or whose command or changes were too large.
     pub failed: u64,
     /// Total number of calls that ended with [`CommandError::Unavailable`].
     pub unavailable: u64,
@@ -84,7 +84,12 @@ impl Call<'_> {
             None | Some(Error::UnreadableReply { .. }) => |stats| &mut stats.applied,
             Some(Error::Refused(_) | Error::UnreadableRefusal { .. }) => |stats| &mut stats.refused,
             Some(Error::IdReused) => |stats| &mut stats.id_reused,
-            Some(Error::Failed { .. } | Error::TooLarge { .. }) => |stats| &mut stats.failed,
+            Some(
+                Error::Failed { .. }
+                | Error::TooLarge { .. }
+                | Error::ChangesTooLarge { .. }
+                | Error::TooManyChanges { .. },
+            ) => |stats| &mut stats.failed,
             Some(Error::Unavailable(_)) => |stats| &mut stats.unavailable,
             Some(Error::Unknown(_)) => |stats| &mut stats.unknown,
             Some(Error::OverQuota { .. }) => |stats| &mut stats.over_quota,

@@ -13,7 +13,9 @@ use crate::command_stats::{CommandStats, Recorder};
 use crate::command_thread::CommandThread;
 use crate::executor::Executor;
 use crate::fingerprint::is_repeated_by;
-use crate::message::{Answer, Decision, Outcome, Request, decode_value, encode, encode_value};
+use crate::message::{
+    Answer, Decision, Excess, Outcome, Request, decode_value, encode, encode_value,
+};
 use crate::receipt::Receipt;
 use crate::refusal::Refusal;
 use crate::request_id::RequestId;
@@ -164,9 +166,15 @@ where
                 "an attempt got no answer, and the next one failed; the server's log has the cause"
                     .to_owned(),
             ),
-            error @ CommandError::OverQuota { .. } if is_in_doubt => CommandError::Unknown(
-                format!("an attempt got no answer, and the next one was refused: {error}"),
-            ),
+            error @ (CommandError::OverQuota { .. }
+            | CommandError::ChangesTooLarge { .. }
+            | CommandError::TooManyChanges { .. })
+                if is_in_doubt =>
+            {
+                CommandError::Unknown(format!(
+                    "an attempt got no answer, and the next one was refused: {error}"
+                ))
+            }
             error => error,
         });
         call.end(ended.as_ref().err());
@@ -225,6 +233,12 @@ where
                 }
                 Answer::OverQuota { size, quota } => {
                     return Err(CommandError::OverQuota { size, quota });
+                }
+                Answer::TooMuch(Excess::Bytes { size, max }) => {
+                    return Err(CommandError::ChangesTooLarge { bytes: size, max });
+                }
+                Answer::TooMuch(Excess::Changes { changes, max }) => {
+                    return Err(CommandError::TooManyChanges { changes, max });
                 }
                 Answer::Failed(cause) => return Err(CommandError::Failed { cause }),
                 Answer::Unavailable(what) => return Err(unavailable::<C>(&request, what)),

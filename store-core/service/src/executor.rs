@@ -13,7 +13,7 @@ use crate::command::{CommandOptions, TypedCommand};
 use crate::command_thread::CommandThread;
 use crate::failure::{caught, text};
 use crate::fingerprint::{Fingerprint, Fingerprints};
-use crate::message::{Answer, Decision, Outcome, Request, decode_value};
+use crate::message::{Answer, Decision, Excess, Outcome, Request, decode_value};
 use crate::receipt::Receipt;
 use crate::result::encode_result;
 
@@ -180,7 +180,8 @@ fn answer(
         },
         Err(TransactionError::Rejected(answer)) => answer,
         Err(TransactionError::Aborted(reason)) => match reason {
-            TooLarge { .. } | TooManyChanges { .. } => Answer::Failed(reason.to_string()),
+            TooLarge { size, max } => Answer::TooMuch(Excess::Bytes { size, max }),
+            TooManyChanges { changes, max } => Answer::TooMuch(Excess::Changes { changes, max }),
             OverQuota { size, quota } => Answer::OverQuota { size, quota },
             NoSpace { .. } | Outdated { .. } => Answer::Unavailable(reason.to_string()),
             _ => Answer::Retry(reason.to_string()),

@@ -56,6 +56,28 @@ pub(crate) enum Answer {
         size: u64,
         quota: u64,
     },
+    /// Not applied, because its changes exceed a limit. For release 0.2.11, it travels as `Failed`, followed by the excess.
+    #[serde(skip)]
+    TooMuch(Excess),
+}
+
+/// The limit of a transaction that a command exceeds.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) enum Excess {
+    Bytes { size: usize, max: usize },
+    Changes { changes: usize, max: usize },
+}
+
+impl Excess {
+    /// Returns the text for a caller that knows this only as a failure.
+    pub(crate) fn cause(self) -> String {
+        match self {
+            Self::Bytes { size, max } => AbortReason::TooLarge { size, max }.to_string(),
+            Self::Changes { changes, max } => {
+                AbortReason::TooManyChanges { changes, max }.to_string()
+            }
+        }
+    }
 }
 
 /// Release 0.2.9 rejects a new variant, but ignores bytes after an answer. So `OverQuota` travels as `Unavailable`, followed by this.
@@ -67,15 +89,15 @@ struct QuotaNote {
 
 impl Answer {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let &Self::OverQuota { size, quota } = self else {
-            return encode(self);
+        let (known, note) = match *self {
+            Self::OverQuota { size, quota } => {
+                let text = AbortReason::OverQuota { size, quota }.to_string();
+                (Self::Unavailable(text), encode(&QuotaNote { size, quota }))
+            }
+            Self::TooMuch(excess) => (Self::Failed(excess.cause()), encode(&excess)),
+            _ => return encode(self),
         };
-        let text = AbortReason::OverQuota { size, quota }.to_string();
-        [
-            encode(&Self::Unavailable(text)),
-            encode(&QuotaNote { size, quota }),
-        ]
-        .concat()
+        [encode(&known), note].concat()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, rmp_serde::decode::Error> {
@@ -85,6 +107,9 @@ impl Answer {
                 if let Ok(QuotaNote { size, quota }) = QuotaNote::deserialize(&mut from) =>
             {
                 Self::OverQuota { size, quota }
+            }
+            Self::Failed(_) if let Ok(excess) = Excess::deserialize(&mut from) => {
+                Self::TooMuch(excess)
             }
             answer => answer,
         })
@@ -119,4 +144,29 @@ pub(crate) fn encode_value<T: Serialize + DeserializeOwned + Send>(
 pub(crate) fn decode_value<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, String> {
     let decode = || messagepack::decode(bytes).map_err(|error| text(&error));
     caught(|| messagepack::with_stack_for(bytes, decode))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_excess_keeps_its_format_and_release_0_2_11_reads_a_failure() {
+        let answers = [
+            Excess::Bytes { size: 9, max: 8 },
+            Excess::Changes { changes: 7, max: 6 },
+        ]
+        .map(|excess| {
+            let (bytes, cause) = (Answer::TooMuch(excess).encode(), excess.cause());
+            assert!(
+                matches!(Answer::decode(&bytes), Ok(Answer::TooMuch(it)) if it.cause() == cause)
+            );
+            assert!(matches!(rmp_serde::from_slice(&bytes), Ok(Answer::Failed(it)) if it == cause));
+            bytes
+        });
+        assert_eq!(
+            answers.concat(),
+            include_bytes!("../tests/fixtures/excess-answers-1")
+        );
+    }
 }

@@ -9,6 +9,7 @@ use store_core::{Committed, Kind, Schema, WriteTx};
 use crate::command::{COMMAND_BYTES_MAX, CommandError, TypedCommand};
 use crate::commands::Commands;
 use crate::failure::{Failure, text};
+use crate::message::Excess;
 use crate::receipt::Receipt;
 use crate::refusal::ExecuteError;
 use crate::request_id::RequestId;
@@ -117,6 +118,12 @@ fn call_error(error: CommandError<String>) -> CallError {
         CommandError::TooLarge { bytes } => CallError::Failed(format!(
             "it has {bytes} bytes; the maximum is {COMMAND_BYTES_MAX}"
         )),
+        CommandError::ChangesTooLarge { bytes: size, max } => {
+            CallError::Failed(Excess::Bytes { size, max }.cause())
+        }
+        CommandError::TooManyChanges { changes, max } => {
+            CallError::Failed(Excess::Changes { changes, max }.cause())
+        }
         CommandError::Failed { cause } => CallError::Failed(cause),
         CommandError::Unavailable(what) => CallError::Unavailable(what),
         error @ CommandError::OverQuota { .. } => CallError::Unavailable(error.to_string()),

@@ -37,7 +37,6 @@ async fn a_bad_command_fails_alone_and_leaves_nothing() {
         (Increment::Conflict, "object already exists"),
         (Increment::RefuseWith(REPLY_BYTES_MAX), "its refusal has"),
         (Increment::Reply(REPLY_BYTES_MAX), "the maximum is 65536"),
-        (Increment::Write(100), "split it"),
     ] {
         let error = commands.send(&id(1), &command).await.unwrap_err();
         assert!(
@@ -49,6 +48,11 @@ async fn a_bad_command_fails_alone_and_leaves_nothing() {
             "a client sees the cause"
         );
     }
+    let error = commands
+        .send(&id(1), &Increment::Write(100))
+        .await
+        .unwrap_err();
+    assert_eq!(error.http_status(), 413, "{error}");
     let large = Increment::Carry("x".repeat(COMMAND_BYTES_MAX));
     let bytes = COMMAND_BYTES_MAX + 12;
     assert_eq!(

@@ -192,7 +192,12 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         for change in batch.results(&self.query) {
             match change {
                 _ if list.len() > PAGE_BYTES => return Ok(None),
-                ResultChange::Entered(new) | ResultChange::Changed { new, .. } => {
+                ResultChange::Entered(new) => self.add(&mut list, new.key(), Some(new))?,
+                ResultChange::Changed { old, new } => {
+                    // Equal keys can have different texts, such as one instant in two time zones.
+                    if key_text(old.key()) != key_text(new.key()) {
+                        self.add(&mut list, old.key(), None)?;
+                    }
                     self.add(&mut list, new.key(), Some(new))?;
                 }
                 ResultChange::Left { old, new } => match old.or(new) {

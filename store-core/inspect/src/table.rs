@@ -110,10 +110,19 @@ pub(crate) fn key_text<K: Serialize + ?Sized>(key: &K) -> String {
 /// Reads what [`key_text`] returns.
 pub(crate) fn parse<O>(text: &str, query: fn(&O::Key) -> Query<O>) -> Result<Query<O>, String>
 where
-    O: Object<Key: ToOwned<Owned: DeserializeOwned>>,
+    O: Object<Key: Serialize + ToOwned<Owned: DeserializeOwned>>,
 {
-    let key = serde_json::from_value::<<O::Key as ToOwned>::Owned>(json!(text))
-        .or_else(|error| serde_json::from_str(text).map_err(|_| error))
-        .map_err(|error| format!("this is not a key of the table {}: {error}", O::TABLE))?;
+    // Some types, such as `Bytes`, accept a string although their own text is a list.
+    let has_text = |key: &<O::Key as ToOwned>::Owned| key_text::<O::Key>(key.borrow()) == text;
+    let key = match (
+        serde_json::from_value(json!(text)),
+        serde_json::from_str(text),
+    ) {
+        (Ok(string), Ok(json)) if !has_text(&string) && has_text(&json) => Ok(json),
+        (Err(_), Ok(json)) => Ok(json),
+        (string, _) => string,
+    };
+    let key =
+        key.map_err(|error| format!("this is not a key of the table {}: {error}", O::TABLE))?;
     Ok(query(key.borrow()))
 }

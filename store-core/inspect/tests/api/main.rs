@@ -1,5 +1,7 @@
 //! The HTTP API. `page/page.test.js` tests the page in a browser.
 
+mod key_texts;
+
 use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU128;
 use std::time::Duration;

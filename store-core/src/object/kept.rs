@@ -3,6 +3,18 @@
 //! The bytes cannot be an argument of these steps: only the schema knows how a change is encoded, and programs implement its methods. So
 //! this is a cache, and a step that misses it encodes the object again.
 //!
+//! The calls come in this order. Another order costs time, but gives the same bytes.
+//!
+//! | when | call | effect |
+//! |---|---|---|
+//! | a transaction begins, or a follower decodes one | [`Scope::open`] | bytes are kept from now on. A log that needs no bytes opens no scope |
+//! | each write | [`check_and_keep`] | adds an entry. Only this newest entry is sure to be found |
+//! | | [`forget`] | removes it again, if a decoded copy replaces the object |
+//! | | [`with_measurement`] | lets [`encoded_len`] know the size of that object, also without a scope |
+//! | after the last write | [`sort`] | lets all entries be found |
+//! | | [`has`], [`encode`], [`encoded_len`] | read the entries, for the log and the quota |
+//! | the scope is dropped | | empties the cache |
+//!
 //! Invariant: an entry has the encoding of the object at its address. Its weak reference keeps other objects from that address, and keeps
 //! the object from being changed in place.
 
@@ -13,7 +25,7 @@ use std::ops::Range;
 use std::sync::{Arc, MutexGuard, Weak};
 
 use crate::object::error::RuleError;
-use crate::object::measurement::{self, Measurement};
+use crate::object::measurement::Measurement;
 use crate::object::{BUFFER_BYTES_MAX, Object};
 
 /// Above this size, the cache begins again, so that it does not hold a copy of a large transaction.
@@ -28,6 +40,8 @@ thread_local! {
 struct Kept {
     bytes: Vec<u8>,
     entries: Vec<Entry>,
+    /// The address and the size of the object that [`with_measurement`] borrows.
+    measured: Option<(usize, usize)>,
 }
 
 struct Entry {
@@ -159,7 +173,35 @@ pub(crate) fn encode<O: Object>(object: &Arc<O>, out: &mut Vec<u8>) {
 
 /// Returns the size of an encoded object.
 pub(crate) fn encoded_len<O: Object>(object: &Arc<O>) -> usize {
-    read(object, <[u8]>::len).unwrap_or_else(|| measurement::encoded_len(object))
+    let address = Arc::as_ptr(object).addr();
+    let known = with_kept(|kept| match kept.measured {
+        Some((measured, len)) if measured == address => Some(len),
+        _ => kept.find(address).map(<[u8]>::len),
+    });
+    known.unwrap_or_else(|| object.encoded_len())
+}
+
+/// Runs `work`, in which [`encoded_len`] returns the measured size of this object without another pass.
+pub(crate) fn with_measurement<O>(
+    object: &Arc<O>,
+    measured: Measurement,
+    work: impl FnOnce() -> usize,
+) -> usize {
+    /// Another object may get the address later, also after a panic.
+    struct Forget;
+
+    impl Drop for Forget {
+        #[inline]
+        fn drop(&mut self) {
+            with_kept(|kept| kept.measured = None);
+        }
+    }
+
+    let _forget = measured.len.map(|len| {
+        with_kept(|kept| kept.measured = Some((Arc::as_ptr(object).addr(), len)));
+        Forget
+    });
+    work()
 }
 
 fn read<O: Object, T>(object: &Arc<O>, read: impl FnOnce(&[u8]) -> T) -> Option<T> {

@@ -226,7 +226,7 @@ impl<S: Schema> KindDef<S> {
             forget: |object| kept::forget(typed::<S, O>(object)),
             change_len: |change, measured| {
                 let object = typed::<S, O>(change.object());
-                measured.reused_in(object, || S::encoded_change_len(change))
+                kept::with_measurement(object, measured, || S::encoded_change_len(change))
             },
             check_decoded: |object, decoded| {
                 typed::<S, O>(object)

@@ -6,7 +6,7 @@ pub mod inheritance;
 pub mod targets;
 
 pub use crate::engine::{IndexMemory, TableDef};
-pub use crate::object::compound::{AsKey, CompoundKey, Within};
+pub use crate::object::compound::{AsKey, CompoundKey, FirstPart, Within};
 pub use crate::object::index::{Indexes, Keys};
 pub use crate::object::key::{KeyBuf, PrefixKey};
 pub use crate::object::measurement::Measurement;
@@ -17,6 +17,7 @@ pub use crate::schema::changes::Changes;
 pub use crate::schema::kind::KindDef;
 pub use crate::schema::tables::StateView;
 pub use crate::store::read::LatestView;
+pub use crate::view::groups::Groups;
 pub use crate::view::pagination::{Page, PageToken};
 pub use crate::view::rows::Rows;
 pub use crate::wait::position::ParsePositionError;

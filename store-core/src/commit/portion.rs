@@ -51,8 +51,7 @@ impl<S: Schema> WriteTx<'_, S> {
     /// Each call begins at the start of the query, and also reads the objects that a filter refuses. If those are many, use
     /// [`Store::delete_where`](crate::Store::delete_where), which reads them once and lets other writers in meanwhile.
     pub fn delete_portion<O: Kind<S>>(&mut self, query: Query<O>) -> Result<Deleted, DeleteError> {
-        let def = self.tables().0.get::<O>().def();
-        let cursor = Cursor::new(def, query.plan, query.reverse);
+        let cursor = Cursor::new(self.tables().0.get::<O>(), query.plan, query.reverse);
         let start = Place::default();
         let Portion { count, rest } =
             self.step(|tx| tx.delete_after(&cursor, &start, query.limit, usize::MAX))?;
@@ -84,18 +83,18 @@ impl<S: Schema> WriteTx<'_, S> {
     ) -> Result<Portion, DeleteError> {
         let before = self.tables().0.clone();
         let table = before.get::<O>();
-        let (mut count, mut steps, mut last) = (0, 0, None);
-        for step in cursor.steps(table, after) {
+        let (mut count, mut last, mut pass) = (0, None, cursor.pass());
+        pass.entries_max = steps_max;
+        for step in cursor.steps(table, &mut pass, after) {
             if count == limit {
                 break;
             }
-            steps += step.detour().unwrap_or(1);
             // A cascade may have deleted the object already.
             let slot = step
                 .object
                 .and_then(|object| self.slot_of::<O>(object.key()));
             let fits = match slot {
-                _ if steps > steps_max => false,
+                _ if step.is_beyond_limit => false,
                 Some(slot) => self.delete_in_portion::<O>(slot, count == 0)?,
                 None => true,
             };
@@ -105,9 +104,7 @@ impl<S: Schema> WriteTx<'_, S> {
                 return Ok(Portion { count, rest });
             }
             count += usize::from(slot.is_some());
-            if step.detour().is_none() {
-                last = Some(step);
-            }
+            last = Some(step);
         }
         Ok(Portion { count, rest: None })
     }

@@ -15,7 +15,7 @@ use super::memory::Tree;
 use super::table::Table;
 
 /// A range whose keys each consist of the same `value` and a primary key.
-pub(crate) struct Operand<'k> {
+pub(crate) struct OrderedRange<'k> {
     /// The index; `None` for the primary key.
     pub(crate) index: Option<usize>,
     pub(crate) value: &'k [u8],
@@ -66,7 +66,7 @@ impl FullKeys for SideKeys<'_> {
 impl<O: Object> Table<O> {
     pub(crate) fn intersection(
         &self,
-        operands: [Operand<'_>; 2],
+        operands: [OrderedRange<'_>; 2],
         reverse: bool,
     ) -> Intersection<'_> {
         let [first, other] = operands;
@@ -124,7 +124,7 @@ impl<'a> Intersection<'a> {
 }
 
 impl<'a> Side<'a> {
-    fn new(tree: &'a Tree, operand: &Operand<'_>, reverse: bool) -> Self {
+    fn new(tree: &'a Tree, operand: &OrderedRange<'_>, reverse: bool) -> Self {
         let (start, end) = operand.range.bounds();
         Self {
             tree,

@@ -158,7 +158,7 @@ pub(crate) mod read_ahead;
 mod table;
 
 pub(crate) use btree::scan::{Run, Scan};
-pub(crate) use intersection::{Intersection, Meeting, Operand};
+pub(crate) use intersection::{Intersection, Meeting, OrderedRange};
 pub(crate) use table::{BATCH, FEW_KEYS_MAX, Share};
 pub use table::{IndexMemory, Table, TableDef, TableMemory};
 

@@ -319,14 +319,23 @@ impl<O: Object> Table<O> {
         index: Option<usize>,
         (start, end): (&[u8], Option<&[u8]>),
     ) -> usize {
-        let (tree, full) = (self.tree(index), self.full_keys(index));
-        let end = end.map_or(tree.len, |end| tree.rank(end, &full));
-        end.saturating_sub(tree.rank(start, &full))
+        self.tree(index)
+            .count_range(start, end, &self.full_keys(index))
+    }
+
+    /// Returns the slot of the entry that has `rank` others before it. Appends as much of its key as the leaf stores.
+    pub(crate) fn entry_at(&self, index: usize, rank: usize, stored: &mut Vec<u8>) -> u32 {
+        self.tree(Some(index)).select(rank, stored)
+    }
+
+    /// Whether no object of this version has several keys in an index.
+    pub(crate) fn has_single_keys(&self, index: Option<usize>) -> bool {
+        self.tree(index).repeats == 0
     }
 
     /// Whether it is certain that no object has several entries in a range.
     pub(crate) fn has_objects_once(&self, index: Option<usize>, range: &KeyRange) -> bool {
-        range.exact || self.tree(index).repeats == 0
+        range.exact || self.has_single_keys(index)
     }
 
     /// Returns access to the complete keys in the tree of an index, or in the primary tree for `None`.

@@ -22,12 +22,23 @@ pub trait CompoundKey {
     const PARTS: usize;
 }
 
+/// A compound key that shows its first part, for [`Read::groups_by_first`](crate::Read::groups_by_first).
+pub trait FirstPart: CompoundKey {
+    /// Returns the part with which the encoded key begins.
+    fn first_part(&self) -> &Self::First;
+}
+
 macro_rules! compound_keys {
     ($first:ident $(, $rest:ident)*) => {
         impl<$first: Key $(, $rest)*> CompoundKey for ($first, $($rest,)*) {
             type First = $first;
             type Rest = ($($rest,)*);
             const PARTS: usize = [stringify!($first) $(, stringify!($rest))*].len();
+        }
+        impl<$first: Key $(, $rest)*> FirstPart for ($first, $($rest,)*) {
+            fn first_part(&self) -> &$first {
+                &self.0
+            }
         }
         compound_keys!($($rest),*);
     };

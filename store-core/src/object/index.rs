@@ -6,6 +6,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeBounds;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -97,6 +98,17 @@ impl<O, K: ?Sized> Index<O, K> {
     pub const fn name(&self) -> &'static str {
         self.name
     }
+
+    /// Passes each key of an object, with its encoding.
+    pub(crate) fn visit_keys(&self, object: &O, visit: &mut Visit<'_, K>) {
+        with_key_sets(|set, _| {
+            set.fill(|set| {
+                let mut keys = Keys::new(set);
+                keys.visit = Some(AssertUnwindSafe(visit));
+                (self.extract)(object, &mut keys);
+            });
+        });
+    }
 }
 
 impl<O, K: Key + ?Sized> Index<O, K> {
@@ -159,10 +171,11 @@ impl<O, K: fmt::Debug + ?Sized> Index<O, K> {
             if set.iter().all(|(_, key)| accepts(key)) {
                 return Vec::new();
             }
-            let mut texts_of = |object| {
-                let (mut texts, mut keys) = (KeyTexts::new(), Keys::new(set));
-                keys.texts = Some((&mut texts, |key| key_text(key)));
-                (self.extract)(object, &mut keys);
+            let texts_of = |object| {
+                let mut texts = BTreeMap::new();
+                self.visit_keys(object, &mut |key, bytes| {
+                    _ = texts.insert(bytes.to_vec(), key_text(key))
+                });
                 texts
             };
             let (new, old) = (texts_of(object), old.map(texts_of).unwrap_or_default());
@@ -196,18 +209,17 @@ pub struct Keys<'a, K: ?Sized> {
     set: &'a mut KeySet,
     /// If set, it gets the [order](Key::describe_order) of the first key.
     order: Option<&'a mut KeyBuf>,
-    /// If set, it gets each key with its text.
-    texts: Option<(&'a mut KeyTexts, Describe<K>)>,
+    /// If set, it gets each key. Its bounds and its wrapper keep the auto traits of this type.
+    visit: Option<AssertUnwindSafe<&'a mut Visit<'a, K>>>,
 }
 
-type KeyTexts = BTreeMap<Vec<u8>, String>;
-type Describe<K> = fn(&K) -> String;
+type Visit<'v, K> = dyn FnMut(&K, &[u8]) + Send + Sync + 'v;
 
 // Only the methods that add keys require `Key`. So a type that is no key causes one error, where its key is added.
 impl<'a, K: ?Sized> Keys<'a, K> {
     const fn new(set: &'a mut KeySet) -> Self {
-        let (order, texts) = (None, None);
-        Self { set, order, texts }
+        let (order, visit) = (None, None);
+        Self { set, order, visit }
     }
 
     /// Adds a key. Duplicates are ignored.
@@ -218,8 +230,8 @@ impl<'a, K: ?Sized> Keys<'a, K> {
         if let Some(order) = self.order.take() {
             key.describe_order(order);
         }
-        if let Some((texts, describe)) = &mut self.texts {
-            texts.insert(KeyBuf::of(key).as_slice().to_vec(), describe(key));
+        if let Some(AssertUnwindSafe(visit)) = &mut self.visit {
+            visit(key, KeyBuf::of(key).as_slice());
         }
         self.set.push(key);
     }
@@ -291,8 +303,8 @@ impl<O: 'static> IndexDef<O> {
             is_unchanged: index.is_unchanged,
             parts: index.parts,
             extract: Arc::new(move |object, set, order| {
-                let texts = None;
-                (index.extract)(object, &mut Keys { set, order, texts });
+                let visit = None;
+                (index.extract)(object, &mut Keys { set, order, visit });
             }),
         }
     }

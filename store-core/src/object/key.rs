@@ -252,6 +252,15 @@ pub trait Key {
         Self: Sized,
     {
     }
+
+    /// Decodes the key with which `bytes` begin, and skips it. Returns `None` if they end early, or if this type has no decoding.
+    #[doc(hidden)]
+    fn take_encoded_key(_bytes: &mut &[u8]) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
 }
 
 /// Lets `#[derive(Key)]` describe the order of a field. The compiler takes the function of [`UnsizedKeyPart`] only if there is no other.
@@ -318,6 +327,10 @@ impl Key for String {
     fn encode(&self, out: &mut KeyBuf) {
         self.as_str().encode(out);
     }
+
+    fn take_encoded_key(bytes: &mut &[u8]) -> Option<Self> {
+        Self::from_utf8(Vec::take_encoded_key(bytes)?).ok()
+    }
 }
 
 impl PrefixKey for String {
@@ -346,6 +359,18 @@ impl Key for Vec<u8> {
     fn encode(&self, out: &mut KeyBuf) {
         self.as_slice().encode(out);
     }
+
+    fn take_encoded_key(bytes: &mut &[u8]) -> Option<Self> {
+        let mut key = Self::new();
+        loop {
+            let zero = bytes.iter().position(|byte| *byte == 0)?;
+            key.extend_from_slice(bytes.split_off(..zero)?);
+            if bytes.split_off(..2)? == [0, 0] {
+                return Some(key);
+            }
+            key.push(0);
+        }
+    }
 }
 
 impl PrefixKey for Vec<u8> {
@@ -360,6 +385,10 @@ impl PrefixKey for Vec<u8> {
 impl<const N: usize> Key for [u8; N] {
     fn encode(&self, out: &mut KeyBuf) {
         out.push_raw(self);
+    }
+
+    fn take_encoded_key(bytes: &mut &[u8]) -> Option<Self> {
+        bytes.split_off(..N)?.try_into().ok()
     }
 }
 
@@ -377,6 +406,10 @@ impl Key for bool {
     fn encode(&self, out: &mut KeyBuf) {
         out.push_raw(&[u8::from(*self)]);
     }
+
+    fn take_encoded_key(bytes: &mut &[u8]) -> Option<Self> {
+        Some(u8::take_encoded_key(bytes)? != 0)
+    }
 }
 
 macro_rules! unsigned {
@@ -384,6 +417,10 @@ macro_rules! unsigned {
         impl Key for $int {
             fn encode(&self, out: &mut KeyBuf) {
                 out.push_raw(&self.to_be_bytes());
+            }
+
+            fn take_encoded_key(bytes: &mut &[u8]) -> Option<Self> {
+                Key::take_encoded_key(bytes).map(Self::from_be_bytes)
             }
         }
     )+};
@@ -395,6 +432,10 @@ macro_rules! signed {
             fn encode(&self, out: &mut KeyBuf) {
                 // Flipping the sign bit sorts negative numbers first.
                 out.push_raw(&(self ^ <$int>::MIN).to_be_bytes());
+            }
+
+            fn take_encoded_key(bytes: &mut &[u8]) -> Option<Self> {
+                Some(Self::from_be_bytes(Key::take_encoded_key(bytes)?) ^ Self::MIN)
             }
         }
     )+};
@@ -415,6 +456,14 @@ impl<K: Key> Key for Option<K> {
         self.is_some().encode(out);
         if let Some(key) = self {
             key.encode(out);
+        }
+    }
+
+    fn take_encoded_key(bytes: &mut &[u8]) -> Option<Self> {
+        if bool::take_encoded_key(bytes)? {
+            K::take_encoded_key(bytes).map(Some)
+        } else {
+            Some(None)
         }
     }
 
@@ -445,6 +494,10 @@ macro_rules! tuples {
         impl<$($part: Key),+> Key for ($($part),+) {
             fn encode(&self, out: &mut KeyBuf) {
                 $(self.$at.encode(out);)+
+            }
+
+            fn take_encoded_key(bytes: &mut &[u8]) -> Option<Self> {
+                Some(($($part::take_encoded_key(bytes)?),+))
             }
 
             ordered_by!($($part $at),+);

@@ -35,7 +35,8 @@ use crate::object::key::{Key, KeyBuf, PrefixKey};
 ///
 /// # Complexity
 /// An *or* of n ranges takes O(n log n) to start, and reads each index entry once, even if several ranges contain it. As a later
-/// operand of an [*and*](Query::and), the *or* is checked on each object instead, operand by operand.
+/// operand of an [*and*](Query::and), the *or* is checked on each object instead, in O(log n) for the ranges of one index. A watch checks
+/// them one by one.
 ///
 /// # Nesting
 /// *And*, *or* and *not* can be nested 64 deep. Beyond that, the methods that combine queries panic. The number of operands of an
@@ -53,7 +54,7 @@ const NESTING_MAX: usize = 64;
 
 type Predicate<O> = Arc<dyn Fn(&O) -> bool + Send + Sync>;
 
-/// The conditions of a query. `R` is the type of its ranges: a watch lives long, so it keeps them in a smaller form.
+/// The conditions of a query. `R` is the type of its ranges: a watch keeps them in a smaller form, and a scan in sorted sets.
 pub(crate) enum Plan<O, R = KeyRange> {
     All,
     Primary(R),
@@ -172,6 +173,24 @@ impl KeyRange {
         }
     }
 
+    /// Removes the keys that another range lacks. The range of one key keeps its start, and stays exact even if it becomes empty.
+    pub(crate) fn narrow(&mut self, other: &Self) {
+        let ((start, end), (other_start, other_end)) = (self.bounds(), other.bounds());
+        if !self.exact {
+            *self = Self::of_forms(
+                start.max(other_start),
+                end.into_iter().chain(other_end).min(),
+            );
+        } else if !other.contains(start) {
+            self.end = Some(self.start.clone());
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        let (start, end) = self.bounds();
+        end.is_some_and(|end| end <= start)
+    }
+
     /// Returns the start (inclusive) and the end (exclusive) of the range.
     pub(crate) fn bounds(&self) -> (&[u8], Option<&[u8]>) {
         (
@@ -223,18 +242,21 @@ impl<O> Query<O> {
     /// The indexes count them in O(log n). An *or* has the entries of all its operands; a *not* and a filter do not count.
     ///
     /// The query begins to scan the first operand that has a range, and checks the others on each object. Once it has rejected 16 objects,
-    /// and a few for each further operand, it counts the entries of the others:
+    /// and one for each range of the others, it counts their entries:
     ///
     /// - Single keys of indexes and ranges of primary keys are all in the order of the primary key. If the scanned range and the smallest
     ///   other operand are of this kind, they skip to each other's entries, and read almost no object. A page then costs about what it
     ///   would with the operands swapped. The scan just goes on if that operand has over eight times as many entries as the scan has left.
     /// - Otherwise the scan goes on until it has rejected m objects. It then sorts the m objects of that operand into its own order, unless
     ///   it has fewer entries left. That takes memory for their keys, and each page does it again. The ranges of a scanned *or* count their
-    ///   rejections together, up to 2m, unless the *and* is itself part of an *or*.
+    ///   rejections together, and always share that sort, unless the *and* is itself part of an *or*.
     ///
     /// So a query reads O(m) entries and objects, and does at most about three times the work of the plain scan, also if it stops early.
     /// The sort computes all keys that its objects have in the scanned index. If they have more than two each, m stands for the number of
     /// those keys. If no operand has a range, the query reads the whole table.
+    ///
+    /// Ranges of one index, such as a lower and an upper bound, count as one operand while no object has several keys in that index. An
+    /// object with several keys may meet each range with another key. [`QueryWork`](crate::QueryWork) shows what a query has cost.
     ///
     /// A [filter](Query::filter) sees only objects that match the operands before it.
     ///
@@ -383,7 +405,7 @@ impl<O> Plan<O> {
     }
 }
 
-impl<O> Clone for Plan<O> {
+impl<O, R: Clone> Clone for Plan<O, R> {
     fn clone(&self) -> Self {
         // `VecDeque::clone` takes several times as long to compile, for each table.
         let clone_all = |plans: &VecDeque<Self>| {

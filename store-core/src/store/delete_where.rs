@@ -12,7 +12,7 @@ use proposer::{AbortReason, Proposer, Version};
 use crate::commit::portion::{Deleted, Portion};
 use crate::commit::sweep::Sweep;
 use crate::commit::write::WriteTx;
-use crate::engine::TableDef;
+use crate::engine::{Table, TableDef};
 use crate::object::Object;
 use crate::object::error::{DeleteError, TransactionError};
 use crate::object::query::Query;
@@ -53,7 +53,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         &self,
         query: Query<O>,
     ) -> Result<Deleted, BatchError<DeleteError>> {
-        let mut deletion = Deletion::new(self.view().tables().0.get::<O>().def(), query);
+        let mut deletion = Deletion::new(self.view().tables().0.get::<O>(), query);
         loop {
             let outcome = self.update(|tx| deletion.portion(tx));
             if let Some(deleted) = deletion.advance(outcome)? {
@@ -73,7 +73,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         &self,
         query: Query<O>,
     ) -> Result<Deleted, BatchError<DeleteError>> {
-        let mut deletion = Deletion::new(self.view().tables().0.get::<O>().def(), query);
+        let mut deletion = Deletion::new(self.view().tables().0.get::<O>(), query);
         loop {
             let outcome = self.update_async(|tx| deletion.portion(tx)).await;
             if let Some(deleted) = deletion.advance(outcome)? {
@@ -102,6 +102,8 @@ struct Deletion<O: Object> {
     cursor: Cursor<O>,
     /// The indexes that the cursor refers to by their positions.
     def: TableDef<O>,
+    /// For each of them, whether the cursor relies on its having single keys.
+    single_keys: Vec<bool>,
     place: Place,
     committed: BatchReport,
     pass: Pass,
@@ -124,10 +126,11 @@ struct Pass {
 type Done = (Portion, Version);
 
 impl<O: Object> Deletion<O> {
-    fn new(def: &TableDef<O>, query: Query<O>) -> Self {
+    fn new(table: &Table<O>, query: Query<O>) -> Self {
         Self {
-            cursor: Cursor::new(def, query.plan.clone(), query.reverse),
-            def: def.clone(),
+            cursor: Cursor::new(table, query.plan.clone(), query.reverse),
+            def: table.def().clone(),
+            single_keys: single_keys(table),
             query,
             place: Place::default(),
             committed: BatchReport::default(),
@@ -141,14 +144,17 @@ impl<O: Object> Deletion<O> {
     where
         O: Kind<S>,
     {
-        let def = tx.tables().0.get::<O>().def();
-        let indexes = def.indexes().iter().map(Arc::as_ptr);
+        let table = tx.tables().0.get::<O>();
+        let indexes = table.def().indexes().iter().map(Arc::as_ptr);
         if !indexes.eq(self.def.indexes().iter().map(Arc::as_ptr)) {
             // An index was added or dropped.
             *self = Self {
                 committed: self.committed,
-                ..Self::new(def, self.query.clone())
+                ..Self::new(table, self.query.clone())
             };
+        } else if single_keys(table) != self.single_keys {
+            self.cursor = Cursor::new(table, self.query.plan.clone(), self.query.reverse);
+            self.single_keys = single_keys(table);
         }
         self.bytes_max = tx.limits().bytes;
         let limit = self.query.limit - self.committed.steps;
@@ -195,6 +201,11 @@ impl<O: Object> Deletion<O> {
         self.place = Place::default();
         Ok(None)
     }
+}
+
+fn single_keys<O: Object>(table: &Table<O>) -> Vec<bool> {
+    let indexes = 0..table.def().indexes().len();
+    indexes.map(|at| table.has_single_keys(Some(at))).collect()
 }
 
 /// Lets the other tasks of this thread run. A log in memory commits at once, so nothing else would.

@@ -5,14 +5,14 @@
 use std::iter;
 use std::sync::Arc;
 
-use crate::engine::{Run, Table, TableDef};
+use crate::engine::{Run, Table};
 use crate::object::Object;
 use crate::object::key::KeyBuf;
 use crate::object::query::{KeyRange, Plan};
-use crate::view::disjoint::ScansByKey;
-use crate::view::scan_plan::{ScanPlan, plan_scans};
-use crate::view::shortcut::SharedSort;
-use crate::view::walk::{Piece, Walk};
+use crate::view::range_scan::RangeScan;
+use crate::view::repeats::Repeats;
+use crate::view::scan_plan::ScanPlan;
+use crate::view::walk::{Pass, Piece, Walk};
 
 /// A position in the result of a query: in one of its range scans, after the entry with a key or before all entries.
 #[derive(Clone, Debug, Default)]
@@ -24,9 +24,7 @@ pub(crate) struct Place {
 
 /// A query that is prepared for reading in steps. It returns the objects in the order of [`Table::find`].
 pub(crate) struct Cursor<O> {
-    /// The scans are in reverse order, as `by_key` needs them.
     plan: ScanPlan<O>,
-    by_key: ScansByKey,
     reverse: bool,
 }
 
@@ -37,77 +35,61 @@ pub(crate) struct Step<'a, O> {
     piece: Option<Piece<'a>>,
     /// The object, if the query returns it in this step.
     pub(crate) object: Option<&'a Arc<O>>,
-}
-
-impl<O> Step<'_, O> {
-    /// Returns the number of entries, if the step reads another operand and so has no place. It reads them once the next step is taken.
-    pub(crate) const fn detour(&self) -> Option<usize> {
-        match self.piece {
-            Some(Piece::Detour(entries)) => Some(entries),
-            _ => None,
-        }
-    }
+    /// Whether the pass has reached its `entries_max`. The start of a scan counts as an entry.
+    pub(crate) is_beyond_limit: bool,
 }
 
 impl<O: Object> Cursor<O> {
-    pub(crate) fn new(def: &TableDef<O>, plan: Plan<O>, reverse: bool) -> Self {
-        let mut plan = plan_scans(def, plan);
-        if let ScanPlan::Many { scans, .. } = &mut plan {
-            scans.reverse();
+    /// Prepares a query for the versions of a table for which its [`ScanPlan`] is valid. Its places are valid for all versions.
+    pub(crate) fn new(table: &Table<O>, plan: Plan<O>, reverse: bool) -> Self {
+        let plan = ScanPlan::new(table, plan);
+        if plan.has_repeats {
+            // Now, because a deletion holds the writer lock later.
+            plan.by_key();
         }
-        Self {
-            by_key: ScansByKey::new(plan.as_slice()),
-            plan,
-            reverse,
-        }
+        Self { plan, reverse }
+    }
+
+    /// Returns the state for one call of [`Cursor::steps`].
+    pub(crate) fn pass(&self) -> Pass {
+        Pass::new(self.reverse, Repeats::Computed)
     }
 
     /// Returns the steps after a place. The place may come from a client; no step leaves the ranges of the query.
     pub(crate) fn steps<'a>(
         &self,
         table: &'a Table<O>,
+        pass: &mut Pass,
         after: &Place,
     ) -> impl Iterator<Item = Step<'a, O>> {
-        let scans = self.plan.as_slice();
-        let (mut scan, mut walk, mut shared) = (after.scan, None, SharedSort::new());
+        let (plan, mut scan) = (&self.plan, after.scan);
+        let first = plan.position(scan, self.reverse).zip(after.key.as_deref());
+        let mut walk = first
+            .map(|(at, key)| Walk::new(at, Some(plan.scans()[at].range.after(key, self.reverse))));
         iter::from_fn(move || {
-            while scan < scans.len() {
-                let at = self.position(scan);
-                let Some(current) = &mut walk else {
-                    let key = after.key.as_deref().filter(|_| scan == after.scan);
-                    walk = Some(Walk::new(&self.plan, at, key, self.reverse));
-                    if key.is_some() {
-                        continue;
-                    }
-                    let (piece, object) = (None, None);
-                    return Some(Step {
-                        scan,
-                        piece,
-                        object,
-                    });
-                };
-                if let Some(piece) = current.next(table, &self.plan, &mut shared, 1) {
-                    // Of several scans that find an object, the first one in forward order returns it.
-                    let object = current.object(table, &self.plan, piece).filter(|object| {
-                        scans.len() == 1
-                            || !self.by_key.is_found_after(at, scans, table.def(), object)
-                    });
-                    let piece = Some(piece);
-                    return Some(Step {
-                        scan,
-                        piece,
-                        object,
-                    });
-                }
-                (scan, walk) = (scan + 1, None);
+            let (mut piece, mut object) = (None, None);
+            if let Some(walk) = &mut walk {
+                piece = walk.next(table, plan, pass, 1);
+                object = piece.and_then(|piece| walk.object(table, plan, pass, piece));
             }
-            None
+            if piece.is_none() {
+                scan += usize::from(walk.take().is_some());
+                walk = Some(Walk::new(plan.position(scan, self.reverse)?, None));
+                pass.entries_max = pass.entries_max.saturating_sub(1);
+            }
+            let is_beyond_limit = pass.work.entries >= pass.entries_max;
+            Some(Step {
+                scan,
+                piece,
+                object,
+                is_beyond_limit,
+            })
         })
     }
 
-    /// Returns the place after a step in this table. The step must not be a [detour](Step::detour).
+    /// Returns the place after a step in this table.
     pub(crate) fn place(&self, table: &Table<O>, step: &Step<'_, O>) -> Place {
-        let scan = &self.plan.as_slice()[self.position(step.scan)];
+        let scan = self.scan(step.scan).expect("a step belongs to a scan");
         let key = step.piece.map(|piece| match piece {
             Piece::Run(run) | Piece::Miss(run) => table.entry_key(scan.index, &run, run.from),
             Piece::Slot(slot) => {
@@ -116,7 +98,6 @@ impl<O: Object> Cursor<O> {
                     .as_slice()
                     .to_vec()
             }
-            Piece::Detour(_) => unreachable!("a detour has no place"),
         });
         Place {
             scan: step.scan,
@@ -126,19 +107,25 @@ impl<O: Object> Cursor<O> {
 
     /// Returns the index that the scan of a place reads. `None` for the primary key, and after the last scan.
     pub(super) fn index(&self, place: &Place) -> Option<usize> {
-        let scans = self.plan.as_slice();
-        (place.scan < scans.len()).then(|| scans[self.position(place.scan)].index)?
+        self.scan(place.scan)?.index
     }
 
     /// Returns the same place, even if it comes from a release in which the index is unique and here it is not, or the other way round.
     ///
     /// The entries of an index end with the primary key only if it is not unique.
     pub(super) fn adapt(&self, table: &Table<O>, place: &Place) -> Place {
-        let (Some(index), Some(key)) = (self.index(place), &place.key) else {
+        let (
+            Some(&RangeScan {
+                index: Some(index),
+                ref range,
+                ..
+            }),
+            Some(key),
+        ) = (self.scan(place.scan), &place.key)
+        else {
             return place.clone();
         };
         let is_unique = table.def().indexes()[index].unique;
-        let range = &self.plan.as_slice()[self.position(place.scan)].range;
         // The entries before the place if the index is unique, otherwise those after it.
         let mut near = table
             .entries(Some(index), range.after(key, is_unique), is_unique)
@@ -169,13 +156,9 @@ impl<O: Object> Cursor<O> {
         }
     }
 
-    /// Returns the position in `plan` of the scan that has this position in the order of reading.
-    fn position(&self, scan: usize) -> usize {
-        if self.reverse {
-            scan
-        } else {
-            self.plan.as_slice().len() - 1 - scan
-        }
+    /// Returns the scan that is read after `before` others.
+    fn scan(&self, before: usize) -> Option<&RangeScan<O>> {
+        Some(&self.plan.scans()[self.plan.position(before, self.reverse)?])
     }
 }
 

@@ -5,19 +5,15 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::engine::TableDef;
-use crate::object::Object;
-use crate::object::key::KeyBuf;
 use crate::object::query::KeyRange;
 use crate::view::range_scan::RangeScan;
-use crate::view::shortlist::Found;
 
 /// The end of a range (exclusive); `None` means up to the last key.
 type End<'k> = Option<&'k [u8]>;
 
 /// Removes from each scan's range what earlier scans already read. Drops scans of which nothing is left.
 ///
-/// Does not change scans with further conditions, because later scans must still read what those reject.
+/// Does not change scans with operands of their own, because later scans must still read what those reject.
 ///
 /// # Complexity
 /// O(n log n) for n scans. Returns fewer than 2n.
@@ -38,17 +34,13 @@ pub(crate) fn disjoint<O>(scans: Vec<RangeScan<O>>) -> Vec<RangeScan<O>> {
     result
 }
 
-/// The index and the range of a scan; `None` if it has further conditions. What takes these is compiled once for all tables.
-type PlainRange<'s> = Option<(Option<usize>, &'s KeyRange)>;
+/// The index and the range of a scan; `None` if it has operands of its own. What takes these is compiled once for all tables.
+pub(super) type PlainRange<'s> = Option<(Option<usize>, &'s KeyRange)>;
 
-fn plain_ranges<O>(scans: &[RangeScan<O>]) -> Vec<PlainRange<'_>> {
+pub(super) fn plain_ranges<O>(scans: &[RangeScan<O>]) -> Vec<PlainRange<'_>> {
     let mut ranges = Vec::with_capacity(scans.len());
     for scan in scans {
-        ranges.push(
-            scan.residual
-                .is_empty()
-                .then_some((scan.index, &scan.range)),
-        );
+        ranges.push(scan.own.is_empty().then_some((scan.index, &scan.range)));
     }
     ranges
 }
@@ -110,104 +102,6 @@ impl<'k> Ranges<'k> {
             }
         }
         self.0.insert(first, reached);
-    }
-}
-
-/// Finds the scans that return an object by its keys, without checking each scan.
-pub(crate) struct ScansByKey {
-    /// For each index, the scans without further conditions, ordered by the start of their ranges. They are disjoint.
-    by_index: Vec<(Option<usize>, Vec<usize>)>,
-    /// All other scans.
-    others: Vec<usize>,
-}
-
-impl ScansByKey {
-    pub(crate) fn new<O>(scans: &[RangeScan<O>]) -> Self {
-        Self::of_ranges(&plain_ranges(scans))
-    }
-
-    fn of_ranges(scans: &[PlainRange<'_>]) -> Self {
-        let mut by_index: HashMap<Option<usize>, Vec<usize>> = HashMap::new();
-        let mut others = Vec::new();
-        for (position, scan) in scans.iter().enumerate() {
-            match scan {
-                Some((index, _)) => by_index.entry(*index).or_default().push(position),
-                None => others.push(position),
-            }
-        }
-        for positions in by_index.values_mut() {
-            positions.sort_by_key(|at| scans[*at].map(|(_, range)| range.bounds().0));
-        }
-        Self {
-            by_index: by_index.into_iter().collect(),
-            others,
-        }
-    }
-
-    /// Whether a scan after `position` returns the object.
-    #[inline(never)]
-    pub(crate) fn is_found_after<O: Object>(
-        &self,
-        position: usize,
-        scans: &[RangeScan<O>],
-        def: &TableDef<O>,
-        object: &O,
-    ) -> bool {
-        let mut found = false;
-        self.for_each_entry(scans, def, object, &mut |at, _| found |= at > position);
-        let mut others = self.others.iter().filter(|at| **at > position);
-        found || others.any(|at| scans[*at].finds(def, object))
-    }
-
-    /// Passes each scan without further conditions that returns the object, with the key of the entry at which it does. Returns the number
-    /// of keys that it has computed.
-    pub(super) fn locate<O: Object>(
-        &self,
-        scans: &[RangeScan<O>],
-        def: &TableDef<O>,
-        object: &O,
-        found: &mut Found<'_>,
-    ) -> usize {
-        let mut firsts = BTreeMap::<usize, Vec<u8>>::new();
-        let computed = self.for_each_entry(scans, def, object, &mut |at, key| {
-            if firsts.get(&at).is_none_or(|first| key < first.as_slice()) {
-                firsts.insert(at, key.to_vec());
-            }
-        });
-        for (at, key) in firsts {
-            let mut key = KeyBuf::from(&key[..]);
-            scans[at].end_entry_key(def, object, &mut key);
-            found(at, key.as_slice());
-        }
-        computed
-    }
-
-    /// Passes each key of an object that a scan without further conditions has in its range, with the position of that scan. Returns the
-    /// number of keys that it has computed.
-    fn for_each_entry<O: Object>(
-        &self,
-        scans: &[RangeScan<O>],
-        def: &TableDef<O>,
-        object: &O,
-        visit: &mut dyn FnMut(usize, &[u8]),
-    ) -> usize {
-        let mut computed = 0;
-        for (index, positions) in &self.by_index {
-            let mut look_up = |key: &[u8]| {
-                computed += 1;
-                let next = positions.partition_point(|at| scans[*at].range.bounds().0 <= key);
-                if let Some(at) = next.checked_sub(1).map(|at| positions[at])
-                    && scans[at].range.contains(key)
-                {
-                    visit(at, key);
-                }
-            };
-            match index {
-                None => look_up(KeyBuf::of(object.key()).as_slice()),
-                Some(index) => def.indexes()[*index].keys(object, &mut look_up),
-            }
-        }
-        computed
     }
 }
 

@@ -6,13 +6,15 @@ use crate::engine::{FEW_KEYS_MAX, Run, Table, TableDef};
 use crate::object::Object;
 use crate::object::key::{Key as _, KeyBuf};
 use crate::object::query::{Contains, KeyRange, Plan};
+use crate::view::operand::Operand;
 
-/// Reads one range of one index, and checks the remaining conditions on each object.
+/// Reads one range of one index, and checks the further operands on each object.
 pub(crate) struct RangeScan<O> {
     /// The index; `None` for the primary key.
     pub(crate) index: Option<usize>,
     pub(crate) range: KeyRange,
-    pub(crate) residual: Vec<Plan<O>>,
+    /// The further operands of this scan alone. It has some if it comes from an *and* within an *or*.
+    pub(crate) own: Vec<Operand<O>>,
 }
 
 /// The smallest key in the range of each object with many keys, by slot. Valid for one scan of one version of a table.
@@ -31,7 +33,7 @@ impl<O> RangeScan<O> {
         Self {
             index,
             range,
-            residual: Vec::new(),
+            own: Vec::new(),
         }
     }
 }
@@ -119,7 +121,7 @@ impl<O: Object> RangeScan<O> {
             None => self.range.contains(KeyBuf::of(object.key()).as_slice()),
             Some(index) => has_key_in(def, index, &self.range, object),
         };
-        driven && self.residual.iter().all(|plan| matches(def, plan, object))
+        driven && self.own.iter().all(|plan| matches(def, plan, object))
     }
 }
 

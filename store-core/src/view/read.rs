@@ -1,15 +1,18 @@
 //! Read operations.
 
+use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use crate::engine::TableMemory;
+use crate::object::compound::FirstPart;
 use crate::object::index::Index;
-use crate::object::key::PrefixKey;
+use crate::object::key::{Key, PrefixKey};
 use crate::object::query::Query;
 use crate::object::reference::ReferenceError;
 use crate::schema::kind::Kind;
 use crate::schema::tables::StateView;
 use crate::schema::{Schema, links};
+use crate::view::groups::Groups;
 use crate::view::key_page::KeyPage;
 use crate::view::pagination::PageError;
 use crate::view::rows::Rows;
@@ -143,6 +146,56 @@ pub trait Read: sealed::Sealed {
     /// O(log n) for one key of an index, and for most ranges; see [`Table::count`](crate::Table::count).
     fn count<O: Kind<Self::Schema>>(&self, query: Query<O>) -> usize {
         self.tables().0.get::<O>().count(query)
+    }
+
+    /// Returns the distinct keys that an index has in a range, each with its number of objects. This is `GROUP BY` and `DISTINCT`. The keys
+    /// come in the order of the index, and `rev` reverses it.
+    ///
+    /// ```
+    /// # use store_core::{Meta, Object, Read, Store, schema};
+    /// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+    /// # struct Job { #[key] id: u64, meta: Meta, #[index] worker: String }
+    /// # schema! { struct Tables { Job } }
+    /// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+    /// for (id, worker) in [(1, "ant"), (2, "bee"), (3, "ant")] {
+    ///     store.update(|tx| tx.create(Job { id, worker: worker.into(), ..Job::default() }))?;
+    /// }
+    /// let counts: Vec<_> = store.view().groups(&Job::BY_WORKER, ..).collect();
+    /// assert_eq!(counts, [("ant".to_owned(), 2), ("bee".to_owned(), 1)]);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Panics
+    /// If the table does not have the index.
+    ///
+    /// # Complexity
+    /// O(log n) for each key. In a non-unique index, it reads no object for strings, `Vec<u8>`, `bool`, the integers with a fixed width, and
+    /// options and tuples of these. Otherwise it takes each key from one object.
+    fn groups<'k, O: Kind<Self::Schema>, K>(
+        &self,
+        index: &Index<O, K>,
+        range: impl RangeBounds<&'k K>,
+    ) -> Groups<'_, O, K, K::Owned>
+    where
+        K: Key + ToOwned<Owned: Key + Send + Sync> + ?Sized + 'k,
+    {
+        Groups::new::<K>(self.tables().0.get::<O>(), index, range, K::to_owned)
+    }
+
+    /// Like [`Read::groups`], for the first part of a compound index. An object with several keys counts once for each of them.
+    ///
+    /// # Panics
+    /// If the table does not have the index.
+    fn groups_by_first<'k, O: Kind<Self::Schema>, K>(
+        &self,
+        index: &Index<O, K>,
+        range: impl RangeBounds<&'k K::First>,
+    ) -> Groups<'_, O, K, K::First>
+    where
+        K: Key + FirstPart<First: Clone + Send + Sync + 'k>,
+    {
+        let first = |key: &K| key.first_part().clone();
+        Groups::new::<K::First>(self.tables().0.get::<O>(), index, range, first)
     }
 
     /// Returns the number of objects in a table, without reading them.

@@ -3,17 +3,16 @@
 //! An index entry refers to a slot, and the slot to the object. Both usually cause a cache miss. So rows are read in batches, and
 //! the objects of a batch are prefetched together.
 
-use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
 use crate::engine::{BATCH, Run, Table};
 use crate::object::Object;
-use crate::object::query::{Plan, Query};
-use crate::view::disjoint::ScansByKey;
-use crate::view::scan_plan::{ScanPlan, plan_scans};
-use crate::view::shortcut::SharedSort;
-use crate::view::walk::{Piece, Walk};
+use crate::object::query::Query;
+use crate::view::repeats::Repeats;
+use crate::view::scan_plan::ScanPlan;
+use crate::view::walk::{Pass, Piece, Walk};
+use crate::view::work::QueryWork;
 
 impl<O: Object> Table<O> {
     /// Returns the objects that match a query.
@@ -21,8 +20,9 @@ impl<O: Object> Table<O> {
     /// # Panics
     /// If the query uses an index that the table does not have.
     #[must_use]
+    #[inline(never)]
     pub fn find(&self, query: Query<O>) -> Rows<'_, O> {
-        Rows::new(self, query)
+        Rows::new(self, Reader::new(self, query))
     }
 
     /// Returns the number of objects that match a query.
@@ -31,94 +31,81 @@ impl<O: Object> Table<O> {
     /// If the query uses an index that the table does not have.
     ///
     /// # Complexity
-    /// O(log n) for all objects, for a range of primary keys, and for one key of an index. The same holds for a range or a prefix of
-    /// an index in which no object has several keys. Other queries cost what [`Table::find`] costs.
+    /// O(log n) for all objects, for a range of primary keys, and for one key of an index. In an index in which no object has several keys, the
+    /// same holds for a range, a prefix, two bounds, and each key of a list. Other queries cost what [`Table::find`] costs.
     #[must_use]
     #[inline(never)]
     pub fn count(&self, query: Query<O>) -> usize {
-        let limit = query.limit;
-        let counted = match &query.plan {
-            Plan::All => Some(self.len()),
-            Plan::Primary(range) => Some(self.count_range(None, range.bounds())),
-            Plan::Range { index, range } => {
-                let index = Some(self.def().position(index));
-                self.has_objects_once(index, range)
-                    .then(|| self.count_range(index, range.bounds()))
-            }
-            _ => None,
-        };
-        counted.map_or_else(|| self.find(query).count(), |counted| counted.min(limit))
+        let reader = Reader::new(self, query);
+        let (plan, mut counted) = (&reader.plan, 0);
+        if !(0..plan.scans().len()).all(|scan| plan.accepts_all(self, scan, 0)) {
+            return Rows::new(self, reader).count();
+        }
+        for scan in plan.scans() {
+            counted += self.count_range(scan.index, scan.range.bounds());
+        }
+        counted.min(reader.remaining)
     }
 }
 
 /// Iterator over the objects that match a query, in its order. Returned by [`Read::find`](crate::Read::find).
 ///
-/// It is not `Send`, so a spawned task cannot hold it across an `await`. Collect the objects first. The task can hold the snapshot itself.
+/// It is not `Send`, so a spawned task cannot hold it across an `await`. Use [`Snapshot::find_owned`](crate::Snapshot::find_owned) there.
 ///
 /// # Complexity
 /// O(log n) to start, then O(1) per index entry read.
 pub struct Rows<'a, O: Object> {
     /// The current batch. Those from `returned` to `fetched` have not been returned yet.
-    batch: [Option<&'a Arc<O>>; BATCH],
+    batch: Batch<'a, O>,
     returned: usize,
     fetched: usize,
-    reader: Reader<'a, O>,
+    table: &'a Table<O>,
+    reader: Reader<O>,
+    walk: Option<Walk<'a>>,
 }
 
-/// Fills the batches.
-struct Reader<'a, O: Object> {
-    table: &'a Table<O>,
-    plan: ScanPlan<O>,
-    /// The current range scan.
-    walk: Walk<'a>,
-    shared: SharedSort,
-    /// The slots returned so far. Used only with several scans, which may find the same object.
-    seen: HashSet<u32>,
-    /// Used only with several scans in reverse order.
-    by_key: Option<ScansByKey>,
-    reverse: bool,
+type Batch<'a, O> = [Option<&'a Arc<O>>; BATCH];
+
+/// Fills batches from one scan after the other. It borrows nothing, so its owner holds the table and the current walk.
+pub(super) struct Reader<O> {
+    pub(super) plan: ScanPlan<O>,
+    pub(super) pass: Pass,
+    /// The number of scans that have ended.
+    ended: usize,
     remaining: usize,
     /// The size of the next batch. Starts small, because many callers only need the first object.
     batch_size: usize,
 }
 
 impl<'a, O: Object> Rows<'a, O> {
-    #[inline(never)]
-    fn new(table: &'a Table<O>, query: Query<O>) -> Self {
-        let mut plan = plan_scans(table.def(), query.plan);
-        let mut by_key = None;
-        if let ScanPlan::Many { scans, .. } = &mut plan
-            && query.reverse
-        {
-            scans.reverse();
-            by_key = Some(ScansByKey::new(scans));
-        }
+    #[inline]
+    const fn new(table: &'a Table<O>, reader: Reader<O>) -> Self {
         Self {
             batch: [None; BATCH],
             returned: 0,
             fetched: 0,
-            reader: Reader {
-                table,
-                walk: Walk::new(&plan, 0, None, query.reverse),
-                shared: SharedSort::new(),
-                plan,
-                seen: HashSet::new(),
-                by_key,
-                reverse: query.reverse,
-                remaining: query.limit,
-                batch_size: 16,
-            },
+            table,
+            reader,
+            walk: None,
         }
+    }
+
+    /// Returns the work of the query so far.
+    #[must_use]
+    pub const fn work(&self) -> QueryWork {
+        self.reader.pass.work
     }
 
     #[inline(never)]
     fn fetch(&mut self) -> Option<&'a Arc<O>> {
-        self.fetched = self.reader.fetch(&mut self.batch);
-        self.returned = self.fetched.min(1);
-        if self.fetched == 0 {
-            None
-        } else {
-            self.batch[0]
+        loop {
+            if let fetched @ 1.. = self
+                .reader
+                .fetch(self.table, &mut self.walk, &mut self.batch)?
+            {
+                (self.returned, self.fetched) = (1, fetched);
+                return self.batch[0];
+            }
         }
     }
 }
@@ -138,72 +125,78 @@ impl<'a, O: Object> Iterator for Rows<'a, O> {
     }
 }
 
-impl<'a, O: Object> Reader<'a, O> {
-    /// Reads the next batch, all from one leaf. Returns its size; 0 at the end.
-    fn fetch(&mut self, batch: &mut [Option<&'a Arc<O>>; BATCH]) -> usize {
-        let want = self.batch_size.min(self.remaining);
-        self.batch_size = BATCH;
-        while want > 0 && self.walk.scan() < self.plan.as_slice().len() {
-            let fetched = match self
-                .walk
-                .next(self.table, &self.plan, &mut self.shared, want)
-            {
-                Some(Piece::Run(run)) => self.fetch_from(run, batch),
-                Some(Piece::Slot(slot)) => {
-                    batch[0] = Some(self.table.row(slot));
-                    usize::from(self.accepts(slot, None))
-                }
-                Some(Piece::Miss(_) | Piece::Detour(_)) => continue,
-                None => {
-                    self.walk = Walk::new(&self.plan, self.walk.scan() + 1, None, self.reverse);
-                    continue;
-                }
-            };
-            if fetched > 0 {
-                self.remaining -= fetched;
-                return fetched;
-            }
+impl<O: Object> Reader<O> {
+    #[inline]
+    pub(super) fn new(table: &Table<O>, query: Query<O>) -> Self {
+        let repeats = if query.reverse {
+            Repeats::Computed
+        } else {
+            Repeats::Remembered(None)
+        };
+        Self {
+            plan: ScanPlan::new(table, query.plan),
+            pass: Pass::new(query.reverse, repeats),
+            ended: 0,
+            remaining: query.limit,
+            batch_size: 16,
         }
-        0
+    }
+
+    /// Reads the next piece into a batch. Returns the number of accepted objects, or `None` at the end.
+    pub(super) fn fetch<'a>(
+        &mut self,
+        table: &'a Table<O>,
+        current: &mut Option<Walk<'a>>,
+        batch: &mut Batch<'a, O>,
+    ) -> Option<usize> {
+        let scan = self
+            .plan
+            .position(self.ended, self.pass.reverse)
+            .filter(|_| self.remaining > 0)?;
+        let walk = current.get_or_insert_with(|| Walk::new(scan, None));
+        let want = self.batch_size.min(self.remaining);
+        let fetched = match walk.next(table, &self.plan, &mut self.pass, want) {
+            Some(Piece::Run(run)) => self.fetch_from(table, walk, run, batch),
+            Some(piece) => {
+                batch[0] = walk.object(table, &self.plan, &mut self.pass, piece);
+                usize::from(batch[0].is_some())
+            }
+            None => {
+                *current = None;
+                self.ended += 1;
+                0
+            }
+        };
+        if fetched > 0 {
+            (self.remaining, self.batch_size) = (self.remaining - fetched, BATCH);
+        }
+        Some(fetched)
     }
 
     /// Reads the objects of a run, and returns how many of them it has kept.
-    fn fetch_from(&mut self, run: Run<'a>, batch: &mut [Option<&'a Arc<O>>; BATCH]) -> usize {
-        let (slots, len) = (run.slots(), run.to - run.from);
-        self.table.rows(&slots[run.from..run.to], batch);
-        if self.reverse {
+    fn fetch_from<'a>(
+        &mut self,
+        table: &'a Table<O>,
+        walk: &mut Walk<'a>,
+        run: Run<'a>,
+        batch: &mut Batch<'a, O>,
+    ) -> usize {
+        let (Self { plan, pass, .. }, slots, len) = (self, run.slots(), run.to - run.from);
+        table.rows(&slots[run.from..run.to], batch);
+        if pass.reverse {
             batch[..len].reverse();
         }
-        if self.plan.as_slice().len() == 1 && self.walk.accepts_all(self.table, &self.plan) {
+        if walk.accepts_all(table, plan) {
             return len;
         }
         let mut kept = 0;
-        for (at, position) in run.positions(self.reverse).enumerate() {
-            if self.accepts(slots[position], Some((&run, position))) {
+        for (at, position) in run.positions(pass.reverse).enumerate() {
+            if walk.accepts(table, plan, pass, slots[position], Some((&run, position))) {
                 batch[kept] = batch[at];
                 kept += 1;
             }
         }
         kept
-    }
-
-    /// Whether to return the object of an index entry in the range.
-    fn accepts(&mut self, slot: u32, entry: Option<(&Run<'a>, usize)>) -> bool {
-        self.walk.accepts(self.table, &self.plan, slot, entry)
-            && (self.plan.as_slice().len() == 1 || self.is_new(slot))
-    }
-
-    /// Whether no other scan returns the object instead of the current one.
-    fn is_new(&mut self, slot: u32) -> bool {
-        match &self.by_key {
-            // The reverse order must mirror the forward one, where the first scan that finds an object returns it. That is now
-            // the last one.
-            Some(by_key) => {
-                let (scans, object) = (self.plan.as_slice(), self.table.row(slot));
-                !by_key.is_found_after(self.walk.scan(), scans, self.table.def(), object)
-            }
-            None => self.seen.insert(slot),
-        }
     }
 }
 
@@ -211,7 +204,7 @@ impl<O: Object> fmt::Debug for Rows<'_, O> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Rows")
             .field("table", &O::TABLE)
-            .field("scans", &self.reader.plan.as_slice().len())
+            .field("scans", &self.reader.plan.scans().len())
             .finish_non_exhaustive()
     }
 }

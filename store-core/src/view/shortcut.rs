@@ -1,229 +1,205 @@
-//! Lets a scan that rejects many objects continue from its smallest further operand. [`Query::and`](crate::Query::and) has the rule.
+//! Lets scans that reject many objects continue from their smallest further operand.
+//!
+//! Each step waits until the scans have wasted as much work as it costs. `Walk::take_shortcut` takes the steps:
+//!
+//! | after this many rejections | step |
+//! |---|---|
+//! | [`PATIENCE`], and one for each range of the operands | count their entries. The smallest operand has m |
+//! | [`PATIENCE`] in one walk | intersect that walk with the smallest operand, if both are in the order of the primary key |
+//! | m | sort the smallest operand for all scans that share it. A lone scan does not if it intersects, or has fewer entries left |
+//! | twice as many as before | continue a sort that has paused |
 //!
 //! A shortcut only leaves out entries whose objects that operand would reject. So the order and the places of a scan stay the same.
 
-use crate::engine::{Intersection, Operand, Table};
+use crate::engine::{Intersection, OrderedRange, Table};
 use crate::object::Object;
 use crate::object::query::{KeyRange, Plan};
-use crate::view::disjoint::ScansByKey;
+use crate::view::operand::Operand;
 use crate::view::range_scan::RangeScan;
-use crate::view::scan_plan::{ScanPlan, has_ranges};
-use crate::view::shortlist::{Shortlist, Sort};
+use crate::view::scan_plan::ScanPlan;
+use crate::view::shortlist::{Cover, Found, Shortlist};
+use crate::view::work::QueryWork;
 
 /// A scan rejects this many objects before it looks for a shortcut, and takes none for this many entries.
 pub(super) const PATIENCE: usize = 16;
-/// Counting the entries of a range takes as long as rejecting this many objects.
-const REJECTIONS_PER_COUNT: usize = 4;
-/// An intersection passes this many entries of the other range in the time in which a scan rejects one object.
-pub(super) const ENTRIES_PER_REJECTION: usize = 8;
+/// An intersection passes this many entries in the time in which a scan rejects one object.
+const ENTRIES_PER_REJECTION: usize = 8;
 
-/// What a scan should do next.
-pub(super) enum Advice<'p> {
-    /// Go on, and ask again after this many rejections in total.
-    Scan(usize),
-    Intersect(Smallest<'p>),
-    Sort(Smallest<'p>),
+/// The shortcut of the scans that have the same further operands. Alone, each of many short ranges would be read whole.
+pub(super) struct Shortcut {
+    pub(super) rejected: usize,
+    /// The entries that intersections have passed without a result.
+    pub(super) missed: usize,
+    /// The [waste](Self::waste) at which the next step is due.
+    due: usize,
+    /// `None` until the entries are counted, and if no operand has ranges.
+    pub(super) smallest: Option<Box<Smallest>>,
 }
 
 /// The further operand with the fewest index entries.
-pub(super) struct Smallest<'p> {
-    pub(super) cover: Cover<'p>,
+pub(super) struct Smallest {
+    cover: Cover,
     /// Its position among the further operands, if each object of the cover matches it.
     pub(super) proven: Option<usize>,
+    pub(super) list: Shortlist,
 }
 
-/// Ranges that together have all objects of an operand.
-#[derive(Default)]
-pub(super) struct Cover<'p> {
-    pub(super) entries: usize,
-    pub(super) ranges: Vec<(Option<usize>, &'p KeyRange)>,
-}
+impl Shortcut {
+    pub(super) const NEW: Self = Self {
+        rejected: 0,
+        missed: 0,
+        due: PATIENCE,
+        smallest: None,
+    };
 
-/// Lets the ranges of an *or* count their rejections together, and share one sort. Otherwise each of many short ranges would be read whole.
-///
-/// It serves the scans that have no further operands of their own.
-pub(super) struct SharedSort {
-    /// The work that these scans have spent on objects that do not match. The unit is one entry of an intersection.
-    pub(super) wasted: usize,
-    /// The number of rejections at which to count the entries of the further operands.
-    patience: usize,
-    /// `None` until the sort has been announced.
-    sort: Option<Box<Sort>>,
-    /// The sorted objects, and the position of the operand that they all match.
-    pub(super) sorted: Option<Box<(Shortlist, Option<usize>)>>,
-}
-
-impl SharedSort {
-    pub(super) const fn new() -> Self {
-        Self {
-            wasted: 0,
-            patience: PATIENCE,
-            sort: None,
-            sorted: None,
-        }
+    /// Returns the wasted work, in rejected objects.
+    const fn waste(&self) -> usize {
+        self.rejected + self.missed / ENTRIES_PER_REJECTION
     }
 
-    /// Begins or continues the sort once that is due. The first such call only announces it, and returns its number of entries.
-    pub(super) fn advance<O: Object>(
+    pub(super) const fn is_due(&self) -> bool {
+        self.waste() >= self.due
+    }
+
+    pub(super) const fn never_sort(&mut self) {
+        self.due = usize::MAX;
+    }
+
+    /// The first step: finds the smallest operand. Counting a range takes about as long as rejecting an object.
+    pub(super) fn count<O: Object>(&mut self, table: &Table<O>, plan: &ScanPlan<O>, scan: usize) {
+        self.due = plan.operands(scan).map(ranges_in).sum();
+        if !self.is_due() {
+            return;
+        }
+        let covers = plan.operands(scan).enumerate().filter_map(|(at, operand)| {
+            Some((
+                table.cover(operand)?,
+                operand.ranges(table.def()).and(Some(at)),
+            ))
+        });
+        let Some((cover, proven)) = covers.min_by_key(|(cover, _)| cover.entries) else {
+            return self.never_sort();
+        };
+        self.due = cover.entries;
+        let list = Shortlist::default();
+        self.smallest = Some(Box::new(Smallest {
+            cover,
+            proven,
+            list,
+        }));
+    }
+
+    /// The second step: sorts the smallest operand, unless it has more than `entries_max` entries. Returns it once it is sorted.
+    pub(super) fn sort<O: Object>(
         &mut self,
         table: &Table<O>,
         plan: &ScanPlan<O>,
-    ) -> Option<usize> {
-        let rejected = self.wasted / ENTRIES_PER_REJECTION;
-        let ScanPlan::Many { scans, residual } = plan else {
-            return None;
-        };
-        if rejected < self.patience {
-            return None;
-        }
-        if !are_affordable([residual, &[]], rejected) {
-            self.patience = 2 * rejected;
+        scan: usize,
+        entries_max: usize,
+        work: &mut QueryWork,
+    ) -> Option<&Smallest> {
+        let (waste, smallest) = (self.waste(), self.smallest.as_deref_mut()?);
+        if !smallest.list.has_begun() && smallest.cover.entries > entries_max {
+            self.due = usize::MAX;
             return None;
         }
-        let Some(Smallest { cover, proven }) = table.smallest([residual, &[]]) else {
-            self.patience = usize::MAX;
-            return None;
+        let locate = |object: &O, found: &mut Found<'_>| {
+            if !plan.is_alone(scan) {
+                return plan
+                    .by_key()
+                    .locate(plan.scans(), table.def(), object, found);
+            }
+            let (key, computed) = plan.scans()[scan].entry_key(table.def(), object);
+            if let Some(key) = key {
+                found(scan, key.as_slice());
+            }
+            computed
         };
-        // Finding the scans of an object takes longer than finding its place in one.
-        self.patience = 2 * cover.entries;
-        if rejected < self.patience {
+        // A complete sort stays due, so that each further scan follows it at once.
+        if !smallest
+            .list
+            .advance(table, &smallest.cover, waste, &locate, work)
+        {
+            self.due = 2 * waste;
             return None;
         }
-        let Some(sort) = &mut self.sort else {
-            self.sort = Some(Box::default());
-            return Some(cover.entries);
+        Some(smallest)
+    }
+}
+
+impl Smallest {
+    /// Begins to intersect this operand with the `rest` of a scan, which has `left` entries, if that is possible and saves work.
+    pub(super) fn intersection<'a, O: Object>(
+        &self,
+        table: &'a Table<O>,
+        scan: &RangeScan<O>,
+        left: &dyn Fn() -> usize,
+        rest: &dyn Fn() -> KeyRange,
+        reverse: bool,
+    ) -> Option<Box<Intersection<'a>>> {
+        let [(index, set)] = &self.cover.sets[..] else {
+            return None;
         };
-        let by_key = ScansByKey::new(scans);
-        self.patience = 2 * rejected;
-        let list = sort.advance(table, &cover.ranges, rejected, &|object, found| {
-            by_key.locate(scans, table.def(), object, found)
-        })?;
-        (self.sorted, self.patience) = (Some(Box::new((list, proven))), usize::MAX);
-        None
+        let mut own = table.by_primary_key(scan.index, &scan.range)?;
+        let other = table.by_primary_key(*index, set.single()?)?;
+        let rest =
+            (left() > PATIENCE.max(self.cover.entries / ENTRIES_PER_REJECTION)).then(rest)?;
+        own.range = &rest;
+        Some(Box::new(table.intersection([own, other], reverse)))
     }
 }
 
 impl<O: Object> Table<O> {
-    /// Applies the rule to a scan that has `rejected` objects. `left` counts the entries that it has not read yet.
-    #[inline(never)]
-    pub(super) fn advise<'p>(
-        &self,
-        scan: &RangeScan<O>,
-        operands: [&'p [Plan<O>]; 2],
-        rejected: usize,
-        left: &dyn Fn() -> usize,
-    ) -> Advice<'p> {
-        if !are_affordable(operands, rejected) {
-            return Advice::Scan(2 * rejected);
-        }
-        let has_ranges = operands.into_iter().flatten().any(has_ranges);
-        let left = if has_ranges { left() } else { 0 };
-        let Some(smallest) = (left > PATIENCE).then(|| self.smallest(operands)).flatten() else {
-            return Advice::Scan(usize::MAX);
-        };
-        let entries = smallest.cover.entries;
-        let is_in_order = matches!(smallest.cover.ranges[..], [(index, range)] if self.is_by_primary_key(index, range));
-        if is_in_order
-            && self.is_by_primary_key(scan.index, &scan.range)
-            && entries / ENTRIES_PER_REJECTION < left
-        {
-            Advice::Intersect(smallest)
-        } else if entries >= left {
-            Advice::Scan(usize::MAX)
-        } else if entries > rejected {
-            Advice::Scan(entries)
-        } else {
-            Advice::Sort(smallest)
-        }
-    }
-
-    fn smallest<'p>(&self, operands: [&'p [Plan<O>]; 2]) -> Option<Smallest<'p>> {
-        let operands = operands.into_iter().flatten().enumerate();
-        let covers = operands.filter_map(|(at, operand)| {
-            let proven = matches!(operand, Plan::Primary(_) | Plan::Range { .. }).then_some(at);
-            let cover = self.cover(operand)?;
-            Some(Smallest { cover, proven })
-        });
-        covers.min_by_key(|it| it.cover.entries)
-    }
-
     /// Returns `None` if no ranges have all objects of the operand.
-    fn cover<'p>(&self, operand: &'p Plan<O>) -> Option<Cover<'p>> {
-        let (index, range) = match operand {
-            Plan::All | Plan::Not(_) | Plan::Filter(_) => return None,
-            Plan::Primary(range) => (None, range),
-            Plan::Range { index, range } => (Some(self.def().find(index)?), range),
+    fn cover(&self, operand: &Operand<O>) -> Option<Cover> {
+        let mut sum = Cover::default();
+        match operand {
             Plan::And(all) => {
-                return all
-                    .iter()
-                    .filter_map(|it| self.cover(it))
-                    .min_by_key(|it| it.entries);
+                let covers = all.iter().filter_map(|it| self.cover(it));
+                return covers.min_by_key(|it| it.entries);
             }
             Plan::Or(any) => {
-                let mut sum = Cover::default();
                 for operand in any {
                     let cover = self.cover(operand)?;
                     sum.entries += cover.entries;
-                    sum.ranges.extend(cover.ranges);
+                    sum.sets.extend(cover.sets);
                 }
-                return Some(sum);
             }
+            _ => {
+                let (index, set) = operand.ranges(self.def())?;
+                for range in &*set.0 {
+                    sum.entries += self.count_range(index, range.bounds());
+                }
+                sum.sets.push((index, set.clone()));
+            }
+        }
+        Some(sum)
+    }
+
+    /// Describes a range for an intersection, if all its keys consist of one value and a primary key.
+    fn by_primary_key<'k>(
+        &self,
+        index: Option<usize>,
+        range: &'k KeyRange,
+    ) -> Option<OrderedRange<'k>> {
+        let value = match index {
+            None => &[],
+            Some(at) if range.exact && !self.def().indexes()[at].unique => range.start.as_slice(),
+            Some(_) => return None,
         };
-        Some(Cover {
-            entries: self.count_range(index, range.bounds()),
-            ranges: vec![(index, range)],
+        Some(OrderedRange {
+            index,
+            value,
+            range,
         })
     }
-
-    /// Whether all keys in a range consist of one value and a primary key.
-    fn is_by_primary_key(&self, index: Option<usize>, range: &KeyRange) -> bool {
-        index.is_none_or(|index| range.exact && !self.def().indexes()[index].unique)
-    }
-
-    /// Begins to intersect the `rest` of a scan's range with a cover, as [`Advice::Intersect`] says.
-    pub(super) fn begin_intersection(
-        &self,
-        scan: &RangeScan<O>,
-        rest: &KeyRange,
-        cover: &Cover<'_>,
-        reverse: bool,
-    ) -> Intersection<'_> {
-        let (index, range) = cover.ranges[0];
-        let operands = [
-            operand(scan.index, &scan.range, rest),
-            operand(index, range, range),
-        ];
-        self.intersection(operands, reverse)
-    }
 }
 
-/// Whether the scan has rejected enough objects to make up for the time that counting the entries of all operands takes.
-fn are_affordable<O>(operands: [&[Plan<O>]; 2], rejected: usize) -> bool {
-    let mut budget = rejected / REJECTIONS_PER_COUNT;
-    operands
-        .into_iter()
-        .flatten()
-        .all(|operand| fits(operand, &mut budget))
-}
-
-/// Whether a plan consists of at most `budget` others. Subtracts them.
-fn fits<O>(plan: &Plan<O>, budget: &mut usize) -> bool {
-    let Some(left) = budget.checked_sub(1) else {
-        return false;
-    };
-    *budget = left;
-    match plan {
-        Plan::And(plans) | Plan::Or(plans) => plans.iter().all(|plan| fits(plan, budget)),
-        _ => true,
-    }
-}
-
-/// Describes a part of a range that is in the order of the primary key.
-fn operand<'k>(index: Option<usize>, whole: &'k KeyRange, range: &'k KeyRange) -> Operand<'k> {
-    let value = index.map_or(&[][..], |_| whole.start.as_slice());
-    Operand {
-        index,
-        value,
-        range,
+/// Returns the number of ranges that [`Table::cover`] counts.
+fn ranges_in<O>(operand: &Operand<O>) -> usize {
+    match operand {
+        Plan::Primary(set) | Plan::Range { range: set, .. } => set.0.len(),
+        Plan::And(operands) | Plan::Or(operands) => operands.iter().map(ranges_in).sum(),
+        Plan::All | Plan::Not(_) | Plan::Filter(_) => 0,
     }
 }

@@ -130,7 +130,7 @@ impl<S: Schema> Snapshot<S> {
         // An empty page would have no last object to continue from.
         let (size, left) = (size.max(1), query.limit.saturating_sub(before));
         let table = self.root.tables.get::<O>();
-        let (objects, next) = table.page_at(query, size.min(left), &start)?;
+        let (objects, next, _) = table.page_at(query, size.min(left), &start)?;
         let next = next
             .filter(|_| size < left)
             .map(|PageStart { place, order }| PageToken {

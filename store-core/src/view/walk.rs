@@ -10,84 +10,137 @@ use crate::engine::{Intersection, Meeting, Run, Scan, Table};
 use crate::object::Object;
 use crate::object::query::KeyRange;
 use crate::view::range_scan::{FirstKeys, RangeScan, matches};
+use crate::view::repeats::Repeats;
 use crate::view::scan_plan::ScanPlan;
-use crate::view::shortcut::{Advice, ENTRIES_PER_REJECTION, PATIENCE, SharedSort, Smallest};
-use crate::view::shortlist::{Shortlist, Sort};
+use crate::view::shortcut::{PATIENCE, Shortcut};
+use crate::view::work::QueryWork;
 
-/// A scan in progress, in one version of a table. Each call must pass the same table, plan and [`SharedSort`].
-pub(crate) struct Walk<'a> {
-    /// The position of the scan in the plan.
-    scan: usize,
-    reverse: bool,
-    /// The part of the scan's range that is walked, unless that is all of it.
-    part: Option<Box<KeyRange>>,
-    state: State<'a>,
-    first_keys: FirstKeys,
+/// One reading of a plan in one version of a table: the state that its walks share.
+pub(crate) struct Pass {
+    pub(super) reverse: bool,
+    pub(super) work: QueryWork,
+    /// No sort begins that would raise the entries of `work` above this.
+    pub(crate) entries_max: usize,
+    repeats: Repeats,
+    /// The shortcut of the scans that have no operands of their own.
+    shortcut: Shortcut,
+}
+
+impl Pass {
+    pub(super) fn new(reverse: bool, repeats: Repeats) -> Self {
+        Self {
+            reverse,
+            work: QueryWork::default(),
+            entries_max: usize::MAX,
+            repeats,
+            shortcut: Shortcut::NEW,
+        }
+    }
+}
+
+/// A scan in progress. Each call must pass the same table, plan and pass.
+pub(super) struct Walk<'a> {
+    mark: Mark,
+    source: Source<'a>,
+    /// The last entries that the source has returned.
+    last: Option<Run<'a>>,
     /// The number of entries that the plain scan has returned.
     read: usize,
-    /// The last entries that the walk has returned.
-    last: Option<Run<'a>>,
-    rejected: usize,
-    /// The rejections that the [`SharedSort`] knows.
-    reported: usize,
-    /// The number of rejections at which to look for a shortcut.
-    patience: usize,
-    /// The further operand that all objects of the shortcut match.
+    /// The rejections that are left until the walk considers an intersection; `None` after it has.
+    patience: Option<usize>,
+}
+
+/// The part of a walk that borrows no pages, and from which it can continue.
+pub(super) struct Mark {
+    /// The position of the scan in the plan.
+    scan: usize,
+    /// The part of the scan's range that is walked, unless that is all of it.
+    part: Option<Box<KeyRange>>,
+    first_keys: FirstKeys,
+    /// The shortcut, if the scan has operands of its own.
+    shortcut: Shortcut,
+    /// All objects that are left, after a sort or a lookup. They replace the source.
+    listed: Option<vec::IntoIter<u32>>,
+    /// The further operand that all objects of the list or the intersection match.
     proven: Option<usize>,
-    /// `None` until a sort has been announced.
-    sort: Option<Box<Sort>>,
 }
 
 #[expect(clippy::large_enum_variant, reason = "most walks are plain scans")]
-enum State<'a> {
+enum Source<'a> {
     NotStarted,
     /// With what is left of the current leaf.
     Scan(Scan<'a>, Option<Run<'a>>),
-    Sorted(vec::IntoIter<u32>),
     Intersection(Box<Intersection<'a>>),
-    Done,
 }
 
 /// What a walk has found in one step.
 #[derive(Clone, Copy)]
-pub(crate) enum Piece<'a> {
+pub(super) enum Piece<'a> {
     /// Entries whose objects may match.
     Run(Run<'a>),
     /// An object that may match, at the entry at which the scan returns it.
     Slot(u32),
     /// One entry whose object does not match. The walk may leave out those that follow.
     Miss(Run<'a>),
-    /// The walk reads this many entries of another operand. If there are several, it begins to sort them in its next step.
-    Detour(usize),
+}
+
+impl Mark {
+    fn shortcut<'s, O>(
+        &'s mut self,
+        scan: &RangeScan<O>,
+        shared: &'s mut Shortcut,
+    ) -> &'s mut Shortcut {
+        if scan.own.is_empty() {
+            shared
+        } else {
+            &mut self.shortcut
+        }
+    }
 }
 
 impl<'a> Walk<'a> {
-    /// Begins a scan of a plan: at its start, or after the entry with a key. The key may come from a client.
-    pub(crate) fn new<O>(
-        plan: &ScanPlan<O>,
-        scan: usize,
-        after: Option<&[u8]>,
-        reverse: bool,
-    ) -> Self {
-        let part = after.map(|after| Box::new(plan.as_slice()[scan].range.after(after, reverse)));
-        Self {
+    /// Begins a scan, or a `part` of its range.
+    #[inline]
+    pub(super) fn new(scan: usize, part: Option<KeyRange>) -> Self {
+        Self::resume(Mark {
             scan,
-            reverse,
-            part,
-            state: State::NotStarted,
+            part: part.map(Box::new),
             first_keys: FirstKeys::default(),
-            read: 0,
-            last: None,
-            rejected: 0,
-            reported: 0,
-            patience: PATIENCE,
+            shortcut: Shortcut::NEW,
+            listed: None,
             proven: None,
-            sort: None,
+        })
+    }
+
+    #[inline]
+    pub(super) const fn resume(mark: Mark) -> Self {
+        Self {
+            mark,
+            source: Source::NotStarted,
+            last: None,
+            read: 0,
+            patience: Some(PATIENCE),
         }
     }
 
-    pub(crate) const fn scan(&self) -> usize {
-        self.scan
+    /// Releases the pages. An intersection continues as a plain scan, and so begins again after a few rejections.
+    pub(super) fn pause<O: Object>(
+        self,
+        table: &Table<O>,
+        plan: &ScanPlan<O>,
+        pass: &Pass,
+    ) -> Mark {
+        let (scan, mut mark) = (&plan.scans()[self.mark.scan], self.mark);
+        if mark.listed.is_none() {
+            let range = mark.part.as_deref().unwrap_or(&scan.range);
+            let rest = table.rest(scan.index, range, self.last, pass.reverse);
+            (mark.part, mark.proven) = (Some(Box::new(rest)), None);
+        }
+        mark
+    }
+
+    pub(super) const fn scan(&self) -> usize {
+        self.mark.scan
     }
 
     /// Returns the next piece, with at most `want` entries.
@@ -96,184 +149,180 @@ impl<'a> Walk<'a> {
         &mut self,
         table: &'a Table<O>,
         plan: &ScanPlan<O>,
-        shared: &mut SharedSort,
+        pass: &mut Pass,
         want: usize,
     ) -> Option<Piece<'a>> {
-        let is_shared = matches!(plan.operands(self.scan), [[], [_, ..]]);
-        if is_shared && let Some(entries) = self.share(table, plan, shared) {
-            return Some(Piece::Detour(entries));
-        }
-        if self.rejected >= self.patience
-            && let Some(entries) = self.take_shortcut(table, plan)
-        {
-            return Some(Piece::Detour(entries));
-        }
-        let scan = &plan.as_slice()[self.scan];
-        let range = self.part.as_deref().unwrap_or(&scan.range);
-        if let State::NotStarted = self.state {
-            // A unique key has at most one object, so a lookup is enough.
-            let key = range.start.as_slice();
-            let slot = match scan.index {
-                None if range.exact => Some(table.slot(key)),
-                Some(index) if range.exact && table.def().indexes()[index].unique => {
-                    Some(table.holder(index, key))
-                }
-                _ => None,
-            };
-            if let Some(slot) = slot {
-                self.state = State::Done;
-                return slot.map(Piece::Slot);
+        let scan = &plan.scans()[self.mark.scan];
+        if self.mark.listed.is_none() {
+            let shortcut = self.mark.shortcut(scan, &mut pass.shortcut);
+            if shortcut.is_due() || shortcut.smallest.is_some() && self.patience == Some(0) {
+                self.take_shortcut(table, plan, pass);
             }
-            self.state = State::Scan(table.scan(scan.index, self.reverse), None);
         }
-        match &mut self.state {
-            State::Scan(leaves, run) => {
-                if run.is_none_or(|run| run.is_empty()) {
-                    *run = table.next_run(scan.index, leaves, range.bounds());
-                }
-                let piece = run.as_mut()?.take(want, self.reverse);
-                self.read += piece.to - piece.from;
-                self.last = Some(piece);
-                Some(Piece::Run(piece))
-            }
-            State::Sorted(slots) if self.reverse => slots.next_back().map(Piece::Slot),
-            State::Sorted(slots) => slots.next().map(Piece::Slot),
-            State::Intersection(intersection) => {
-                let piece = match table.intersect(intersection, want)? {
-                    Meeting::Both(run) => Piece::Run(run),
-                    Meeting::OnlyFirst(entry) => Piece::Miss(entry),
-                    Meeting::OnlyOther => Piece::Detour(1),
-                };
-                if let Piece::Run(run) | Piece::Miss(run) = piece {
-                    self.last = Some(run);
-                }
-                shared.wasted += usize::from(is_shared && !matches!(piece, Piece::Run(_)));
-                Some(piece)
-            }
-            State::NotStarted | State::Done => None,
-        }
-    }
-
-    /// Returns the part of the scan's range that the walk has not passed yet.
-    fn rest<O: Object>(&self, table: &Table<O>, scan: &RangeScan<O>) -> KeyRange {
-        let range = self.part.as_deref().unwrap_or(&scan.range);
-        let Some(mut run) = self.last else {
-            return range.clone();
+        let piece = match &mut self.mark.listed {
+            Some(slots) if pass.reverse => Piece::Slot(slots.next_back()?),
+            Some(slots) => Piece::Slot(slots.next()?),
+            None => self.read_source(table, scan, pass, want)?,
         };
-        let last = run.take(1, !self.reverse);
-        range.after(&table.entry_key(scan.index, &last, last.from), self.reverse)
+        let objects = match piece {
+            Piece::Run(run) => run.to - run.from,
+            Piece::Slot(_) => 1,
+            Piece::Miss(_) => 0,
+        };
+        pass.work.entries += objects.max(1);
+        pass.work.objects += objects;
+        if let Piece::Run(run) | Piece::Miss(run) = piece {
+            self.last = Some(run);
+        }
+        Some(piece)
     }
 
-    /// Continues with the sorted objects that the walk has not passed yet.
-    fn follow<O: Object>(
+    #[inline]
+    fn read_source<O: Object>(
         &mut self,
-        table: &Table<O>,
+        table: &'a Table<O>,
         scan: &RangeScan<O>,
-        list: &Shortlist,
-        proven: Option<usize>,
-    ) {
-        let slots = list.slots(self.scan, &self.rest(table, scan));
-        (self.state, self.proven, self.patience) =
-            (State::Sorted(slots.into_iter()), proven, usize::MAX);
+        pass: &mut Pass,
+        want: usize,
+    ) -> Option<Piece<'a>> {
+        loop {
+            let range = self.mark.part.as_deref().unwrap_or(&scan.range);
+            let is_unique = |index: usize| table.def().indexes()[index].unique;
+            match &mut self.source {
+                // A unique key has at most one object, so a lookup is enough.
+                Source::NotStarted
+                    if range.exact && scan.index.is_none_or(is_unique) && !range.is_empty() =>
+                {
+                    let key = range.start.as_slice();
+                    self.mark.listed = Some(vec::IntoIter::default());
+                    return Some(Piece::Slot(match scan.index {
+                        Some(index) => table.holder(index, key)?,
+                        None => table.slot(key)?,
+                    }));
+                }
+                Source::NotStarted => {
+                    self.source = Source::Scan(table.scan(scan.index, pass.reverse), None)
+                }
+                Source::Scan(leaves, run) => {
+                    if run.is_none_or(|run| run.is_empty()) {
+                        *run = table.next_run(scan.index, leaves, range.bounds());
+                    }
+                    let piece = run.as_mut()?.take(want, pass.reverse);
+                    self.read += piece.to - piece.from;
+                    return Some(Piece::Run(piece));
+                }
+                Source::Intersection(intersection) => {
+                    let meeting = table.intersect(intersection, want)?;
+                    let shortcut = self.mark.shortcut(scan, &mut pass.shortcut);
+                    shortcut.missed += usize::from(!matches!(meeting, Meeting::Both(_)));
+                    match meeting {
+                        Meeting::Both(run) => return Some(Piece::Run(run)),
+                        Meeting::OnlyFirst(entry) => return Some(Piece::Miss(entry)),
+                        Meeting::OnlyOther => pass.work.entries += 1,
+                    }
+                }
+            }
+        }
     }
 
-    /// Reports the rejections to the sort of all scans, and follows that once it is done. Returns what [`SharedSort::advance`] does.
-    #[inline(never)]
-    fn share<O: Object>(
-        &mut self,
-        table: &Table<O>,
-        plan: &ScanPlan<O>,
-        shared: &mut SharedSort,
-    ) -> Option<usize> {
-        shared.wasted += ENTRIES_PER_REJECTION * (self.rejected - self.reported);
-        self.reported = self.rejected;
-        if matches!(self.state, State::Sorted(_) | State::Done) {
-            return None;
-        }
-        let announced = shared.advance(table, plan);
-        if let Some((list, proven)) = shared.sorted.as_deref() {
-            self.follow(table, &plan.as_slice()[self.scan], list, *proven);
-        }
-        announced
-    }
-
-    /// Follows the advice for the scan. Returns the number of entries if it only announces a sort, so that a reader can stop before.
+    /// Takes the steps of the shortcut that are due: it counts, and then intersects or sorts. Nothing else changes the source.
     #[cold]
     fn take_shortcut<O: Object>(
         &mut self,
         table: &'a Table<O>,
         plan: &ScanPlan<O>,
-    ) -> Option<usize> {
-        let scan = &plan.as_slice()[self.scan];
-        let range = self.part.as_deref().unwrap_or(&scan.range);
+        pass: &mut Pass,
+    ) {
+        let (at, reverse) = (self.mark.scan, pass.reverse);
+        let scan = &plan.scans()[at];
+        let range = self.mark.part.as_deref().unwrap_or(&scan.range).clone();
         let left = || table.count_range(scan.index, range.bounds()) - self.read;
-        match table.advise(scan, plan.operands(self.scan), self.rejected, &left) {
-            Advice::Scan(patience) => self.patience = patience,
-            Advice::Sort(Smallest { cover, proven }) => {
-                let Some(sort) = &mut self.sort else {
-                    self.sort = Some(Box::default());
-                    return Some(cover.entries);
-                };
-                self.patience = 2 * self.rejected;
-                let list =
-                    sort.advance(table, &cover.ranges, self.rejected, &|object, found| {
-                        let (key, computed) = scan.entry_key(table.def(), object);
-                        if let Some(key) = key {
-                            found(self.scan, key.as_slice());
-                        }
-                        computed
-                    })?;
-                self.follow(table, scan, &list, proven);
+        let rest = || table.rest(scan.index, &range, self.last, reverse);
+        let shortcut = self.mark.shortcut(scan, &mut pass.shortcut);
+        if shortcut.smallest.is_none() {
+            shortcut.count(table, plan, at);
+        }
+        let Some(smallest) = &shortcut.smallest else {
+            return;
+        };
+        let proven = smallest.proven;
+        if self.patience.take_if(|left| *left == 0).is_some()
+            && let Some(intersection) = smallest.intersection(table, scan, &left, &rest, reverse)
+        {
+            // Only the intersections of many scans can together cost more than one sort.
+            if plan.is_alone(at) {
+                shortcut.never_sort();
             }
-            Advice::Intersect(Smallest { cover, proven }) => {
-                let intersection =
-                    table.begin_intersection(scan, &self.rest(table, scan), &cover, self.reverse);
-                self.state = State::Intersection(Box::new(intersection));
-                (self.proven, self.patience) = (proven, usize::MAX);
+            (self.source, self.mark.proven) = (Source::Intersection(intersection), proven);
+        } else if shortcut.is_due() {
+            let mut entries_max = pass.entries_max.saturating_sub(pass.work.entries);
+            if plan.is_alone(at) {
+                entries_max = entries_max.min(left().saturating_sub(PATIENCE));
+            }
+            if let Some(sorted) = shortcut.sort(table, plan, at, entries_max, &mut pass.work) {
+                let slots = sorted.list.slots(at, &rest());
+                (self.mark.listed, self.mark.proven) = (Some(slots.into_iter()), proven);
             }
         }
-        None
     }
 
-    /// Whether the scan returns every object of its pieces, so that a reader need not ask.
-    pub(crate) fn accepts_all<O: Object>(&self, table: &Table<O>, plan: &ScanPlan<O>) -> bool {
-        let (scan, [own, shared]) = (&plan.as_slice()[self.scan], plan.operands(self.scan));
-        own.len() + shared.len() == usize::from(self.proven.is_some())
-            && table.has_objects_once(scan.index, &scan.range)
+    /// Whether the query returns every object of the walk's pieces, so that a reader need not ask.
+    pub(super) fn accepts_all<O: Object>(&self, table: &Table<O>, plan: &ScanPlan<O>) -> bool {
+        plan.accepts_all(table, self.mark.scan, self.mark.proven.iter().len())
     }
 
-    /// Returns the object of the last piece, if the scan returns it. The piece has at most one.
-    pub(crate) fn object<O: Object>(
+    /// Returns the object of the last piece, if the query returns it there. The piece has at most one.
+    pub(super) fn object<O: Object>(
         &mut self,
         table: &'a Table<O>,
         plan: &ScanPlan<O>,
+        pass: &mut Pass,
         piece: Piece<'_>,
     ) -> Option<&'a Arc<O>> {
         let (slot, entry) = match &piece {
             Piece::Run(run) => (run.slots()[run.from], Some((run, run.from))),
             Piece::Slot(slot) => (*slot, None),
-            Piece::Miss(_) | Piece::Detour(_) => return None,
+            Piece::Miss(_) => return None,
         };
-        self.accepts(table, plan, slot, entry)
+        self.accepts(table, plan, pass, slot, entry)
             .then(|| table.row(slot))
     }
 
-    /// Whether the scan returns an object of the last piece. `entry` is its position, if the piece is a run.
-    pub(crate) fn accepts<O: Object>(
+    /// Whether the query returns an object of the last piece there. `entry` is its position, if the piece is a run.
+    pub(super) fn accepts<O: Object>(
         &mut self,
         table: &Table<O>,
         plan: &ScanPlan<O>,
+        pass: &mut Pass,
         slot: u32,
         entry: Option<(&Run<'_>, usize)>,
     ) -> bool {
-        let scan = &plan.as_slice()[self.scan];
-        let mut operands = plan.operands(self.scan).into_iter().flatten().enumerate();
-        let is_accepted = entry
-            .is_none_or(|(run, at)| scan.is_first(table, run, at, &mut self.first_keys))
-            && operands.all(|(at, operand)| {
-                self.proven == Some(at) || matches(table.def(), operand, table.row(slot))
+        let (scan, mark) = (&plan.scans()[self.mark.scan], &mut self.mark);
+        let is_match = entry
+            .is_none_or(|(run, at)| scan.is_first(table, run, at, &mut mark.first_keys))
+            && plan.operands(mark.scan).enumerate().all(|(at, operand)| {
+                mark.proven == Some(at) || matches(table.def(), operand, table.row(slot))
             });
-        self.rejected += usize::from(!is_accepted);
-        is_accepted
+        if !is_match {
+            mark.shortcut(scan, &mut pass.shortcut).rejected += 1;
+            self.patience = self.patience.map(|left| left.saturating_sub(1));
+        }
+        is_match && (!plan.has_repeats || pass.repeats.is_first(table, plan, mark.scan, slot))
+    }
+}
+
+impl<O: Object> Table<O> {
+    /// Returns the part of a range that follows the `last` entries in the direction of reading.
+    fn rest(
+        &self,
+        index: Option<usize>,
+        range: &KeyRange,
+        last: Option<Run<'_>>,
+        reverse: bool,
+    ) -> KeyRange {
+        let Some(last) = last.map(|mut run| run.take(1, !reverse)) else {
+            return range.clone();
+        };
+        range.after(&self.entry_key(index, &last, last.from), reverse)
     }
 }

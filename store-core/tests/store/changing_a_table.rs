@@ -516,3 +516,47 @@ fn a_unique_index_needs_unique_keys_only_at_the_end() {
         );
     }
 }
+
+/// This is why the guide does not offer that conversion.
+#[test]
+fn a_conversion_cannot_widen_a_key_by_a_field_that_has_changed() {
+    use proposer::{Journal, JournalOptions};
+    use serde::{Deserialize, Serialize};
+    use store_core::{Meta, Object, Store, schema};
+
+    #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+    #[object(table = "split")]
+    struct Narrow {
+        #[key]
+        id: u8,
+        meta: Meta,
+        tenant: u8,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+    #[object(table = "split", format = 2, older(1 = Narrow))]
+    struct Wide {
+        #[key]
+        key: (u8, u8),
+        meta: Meta,
+    }
+    impl From<Narrow> for Wide {
+        fn from(Narrow { id, meta, tenant }: Narrow) -> Self {
+            let key = (tenant, id);
+            Self { key, meta }
+        }
+    }
+    schema! { struct Before { Narrow } }
+    schema! { struct After { Wide } }
+
+    let dir = tempfile::tempdir().unwrap();
+    let journal = || Journal::open(&dir, JournalOptions::default()).unwrap();
+    let opens = [1, 2].map(|tenant| {
+        let (before, id, meta) = (Store::<Before>::new(journal()).unwrap(), 7, Meta::default());
+        before
+            .update(|tx| tx.upsert(Narrow { id, meta, tenant }))
+            .unwrap();
+        drop(before);
+        Store::<After>::new(Journal::open(&dir, JournalOptions::default()).unwrap()).is_ok()
+    });
+    assert_eq!(opens, [true, false]);
+}

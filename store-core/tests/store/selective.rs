@@ -1,5 +1,9 @@
 //! An *and* returns the same in any case, and costs what its most selective operand costs. These tests count the work instead of timing it.
 
+mod bounds_and_lists;
+mod grouping;
+mod owned_rows;
+
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -12,7 +16,8 @@ use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Index, Key, KeyBuf, KeyPage, Meta, Object, PageError, Query, Read as _, Store, Table, schema,
+    Index, Key, KeyBuf, KeyPage, Meta, Object, PageError, Query, QueryWork, Read as _, Store,
+    Table, schema,
 };
 
 thread_local! {
@@ -32,7 +37,7 @@ impl<K: Key> Key for Counted<K> {
     }
 }
 
-/// Returns the result of `work`, and how often it has read a key of an object.
+/// Returns the result of `work`, and how often it has read a key of an object. Unlike `QueryWork`, that counts each key, and the searches.
 fn reads<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = READS.get();
     (work(), READS.get() - before)
@@ -79,6 +84,20 @@ fn item(number: u32, state: u32, app: u32, tags: &[u32]) -> Item {
 
 fn numbers<'a>(items: impl IntoIterator<Item = &'a Arc<Item>>) -> Vec<u32> {
     items.into_iter().map(|item| item.number.0).collect()
+}
+
+/// Returns the size of a result and the work for it: of an iterator, and of one page of each kind that the query allows.
+fn works(table: &Table<Item>, query: &Query<Item>) -> Vec<(usize, QueryWork)> {
+    let mut rows = table.find(query.clone());
+    let pages = [Table::page_after, Table::page_by_index]
+        .map(|pager| pager(table, query.clone(), usize::MAX, None));
+    let pages = pages
+        .into_iter()
+        .flatten()
+        .map(|page| (page.objects.len(), page.work));
+    pages
+        .chain([(rows.by_ref().count(), rows.work())])
+        .collect()
 }
 
 type Pager = fn(&Table<Item>, Query<Item>, usize, Option<&str>) -> Result<KeyPage<Item>, PageError>;
@@ -268,7 +287,7 @@ impl Generator {
         (table, items)
     }
 
-    fn keys(&mut self) -> Model {
+    fn field(&mut self) -> Field {
         let fields = [
             Field::Id,
             Field::Number,
@@ -276,7 +295,28 @@ impl Generator {
             Field::App,
             Field::Tags,
         ];
-        let field = fields[self.0.below(fields.len())];
+        fields[self.0.below(fields.len())]
+    }
+
+    /// Returns a range, a list of ranges, or two bounds, all of one field.
+    fn keys(&mut self) -> Model {
+        let field = self.field();
+        match self.below(8) {
+            0 => Model::Or((0..self.below(12)).map(|_| self.range(field)).collect()),
+            1 => Model::And(vec![self.range(field), self.range(field)]),
+            _ => self.range(field),
+        }
+    }
+
+    fn model(&mut self) -> Model {
+        if self.0.one_in(8) {
+            self.indexed(2)
+        } else {
+            self.and(2)
+        }
+    }
+
+    fn range(&mut self, field: Field) -> Model {
         let (start, len) = match field {
             Field::Id | Field::Number => (self.below(ITEMS), 1 << self.below(12)),
             _ if self.0.one_in(3) => (self.skewed(), 2 + self.skewed()),
@@ -344,11 +384,7 @@ fn a_random_query_finds_what_the_model_finds_with_bounded_work() {
             let mut random = Generator(Random::new(seed));
             let (table, items) = random.table();
             for _ in 0..40 {
-                let model = if random.0.one_in(8) {
-                    random.indexed(2)
-                } else {
-                    random.and(2)
-                };
+                let model = random.model();
                 let (mut expected, reverse) = (numbers(model.find(&items)), random.0.one_in(2));
                 let mut by_id = expected.clone();
                 by_id.sort_unstable();
@@ -400,8 +436,17 @@ fn skewed(len: u32) -> impl Iterator<Item = Item> {
 }
 
 fn skewed_store(len: u32) -> Store<Tables> {
+    store_of(skewed(len))
+}
+
+fn random_store(random: &mut Generator) -> Store<Tables> {
+    let (_, items) = random.table();
+    store_of(items.into_iter().map(Arc::unwrap_or_clone))
+}
+
+fn store_of(items: impl Iterator<Item = Item>) -> Store<Tables> {
     let store = Store::new(Loopback::new()).unwrap();
-    for items in skewed(len).collect::<Vec<_>>().chunks(200) {
+    for items in items.collect::<Vec<_>>().chunks(200) {
         store
             .update(|tx| {
                 items
@@ -440,6 +485,12 @@ fn the_work_of_an_and_depends_only_on_its_smallest_operand() {
         // An entry may cost the keys of two indexes and the primary key, and a scan rejects up to two batches first.
         let bound = 5 * smallest + 160;
         for query in [query.clone(), query.rev()] {
+            for (_, work) in works(&table, &query) {
+                assert!(
+                    work.entries.max(work.objects) <= 3 * smallest + 160,
+                    "{query:?}: {work:?}"
+                );
+            }
             let work = [
                 reads(|| table.find(query.clone()).count()).1,
                 reads(|| table.find(query.clone()).next()).1,
@@ -482,28 +533,12 @@ fn the_ranges_of_an_or_count_their_rejections_together() {
     ] {
         let query = apps.clone().and(other);
         for query in [query.clone(), query.rev()] {
-            let work = [
-                reads(|| table.count(query.clone())),
-                reads(|| {
-                    table
-                        .page_by_index(query.clone(), 200, None)
-                        .unwrap()
-                        .objects
-                        .len()
-                }),
-                reads(|| {
-                    table
-                        .page_after(query.clone(), 200, None)
-                        .unwrap()
-                        .objects
-                        .len()
-                }),
-            ];
-            assert!(
-                work.iter()
-                    .all(|(found, work)| *found == 100 && *work < 2_000),
-                "{work:?}"
-            );
+            for (found, work) in works(&table, &query) {
+                assert!(
+                    found == 100 && work.has_sorted && work.objects < 1_000,
+                    "{work:?}"
+                );
+            }
         }
     }
 }
@@ -610,4 +645,35 @@ fn the_page_tokens_are_those_of_release_0_2_10() {
         }
     }
     assert_eq!(lines, include_str!("../fixtures/page-tokens-0.2.10.txt"));
+}
+
+/// Returns a line for each of many random queries: the size of its result, and a checksum of its objects, pages and tokens.
+fn recording() -> String {
+    let mut lines = String::new();
+    for seed in 0..4 {
+        let mut random = Generator(Random::new(seed));
+        let (table, _) = random.table();
+        for _ in 0..100 {
+            let query = random.model().query(false);
+            let query = if random.0.one_in(2) {
+                query.rev()
+            } else {
+                query
+            };
+            let (count, found) = (
+                table.count(query.clone()),
+                numbers(table.find(query.clone())),
+            );
+            let pages = [Table::page_after, Table::page_by_index]
+                .map(|pager| all_pages(pager, &table, &query, 1 + count / 5));
+            let sum = crc32fast::hash(format!("{found:?} {pages:?}").as_bytes());
+            writeln!(lines, "{count} {sum:08x}").unwrap();
+        }
+    }
+    lines
+}
+
+#[test]
+fn results_and_tokens_are_those_of_release_0_2_11() {
+    assert_eq!(recording(), include_str!("../fixtures/queries-0.2.11.txt"));
 }

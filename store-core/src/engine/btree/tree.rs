@@ -115,10 +115,45 @@ impl Tree {
         (sure || has(full, slot, key)).then_some(slot)
     }
 
-    /// Returns the number of keys that are smaller than `key`.
-    pub(in crate::engine) fn rank(&self, key: &[u8], full: &dyn FullKeys) -> usize {
+    /// Returns the number of keys in `start..end`.
+    pub(in crate::engine) fn count_range(
+        &self,
+        start: &[u8],
+        end: Option<&[u8]>,
+        full: &dyn FullKeys,
+    ) -> usize {
         let Some(root) = self.root() else { return 0 };
         let mut page: &Page = root;
+        // The entries beside the common path of both bounds need no counting.
+        while let Some(end) = end.filter(|_| !is_leaf(page) && !start.is_empty())
+            && let at = child(page, start)
+            && at == child(page, end)
+        {
+            page = &page.boxes()[at];
+        }
+        let end = end.map_or(self.len, |end| self.rank(page, end, full));
+        end.saturating_sub(self.rank(page, start, full))
+    }
+
+    /// Returns the slot of the entry that has `rank` others before it, and appends the stored part of its key.
+    pub(in crate::engine) fn select(&self, mut rank: usize, stored: &mut Vec<u8>) -> u32 {
+        let mut page: &Page = self.root().expect("a tree with entries has a root");
+        while !is_leaf(page) {
+            let (counts, mut at) = (node(page).values(), 0);
+            while let Some(rest) = rank.checked_sub(counts[at] as usize) {
+                (rank, at) = (rest, at + 1);
+            }
+            page = &page.boxes()[at];
+        }
+        node(page).push_key(rank, stored);
+        node(page).values()[rank]
+    }
+
+    /// Returns the number of keys in a page and below it that are smaller than `key`.
+    fn rank(&self, mut page: &Page, key: &[u8], full: &dyn FullKeys) -> usize {
+        if key.is_empty() {
+            return 0;
+        }
         let mut rank = 0;
         while !is_leaf(page) {
             let at = child(page, key);

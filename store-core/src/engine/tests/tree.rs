@@ -167,7 +167,7 @@ impl Pair {
                 self.model.get(probe).copied()
             );
             assert_eq!(
-                self.tree().rank(probe, &full),
+                self.tree().count_range(&[], Some(probe), &full),
                 self.model.range(..probe.clone()).count()
             );
         }

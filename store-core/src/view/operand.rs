@@ -1,0 +1,138 @@
+//! The further operands of an *and*, in the form in which a scan checks them on each object.
+//!
+//! Preparing them moves ranges only to the front, so a filter never sees more objects than the query says.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use crate::engine::{Table, TableDef};
+use crate::object::Object;
+use crate::object::query::{Contains, KeyRange, Plan};
+
+/// A plan in which the ranges that an *or* has in one index are one set.
+pub(crate) type Operand<O> = Plan<O, RangeSet>;
+
+/// Ranges that are sorted, and do not overlap. Clones share them.
+#[derive(Clone)]
+pub(crate) struct RangeSet(pub(super) Arc<[KeyRange]>);
+
+impl RangeSet {
+    fn of(range: KeyRange) -> Self {
+        Self(Arc::new([range]))
+    }
+
+    fn union(mut ranges: Vec<&KeyRange>) -> Self {
+        ranges.retain(|range| !range.is_empty());
+        ranges.sort_unstable_by_key(|range| range.bounds().0);
+        let mut union: Vec<KeyRange> = Vec::with_capacity(ranges.len());
+        for range in ranges {
+            let (start, end) = range.bounds();
+            match union.last_mut().filter(|last| last.contains(start)) {
+                Some(last) => {
+                    let (first, last_end) = last.bounds();
+                    *last = KeyRange::of_forms(first, end.zip(last_end).map(|(a, b)| a.max(b)));
+                }
+                None => union.push(range.clone()),
+            }
+        }
+        Self(union.into())
+    }
+
+    /// Returns the range, if there is exactly one.
+    pub(super) fn single(&self) -> Option<&KeyRange> {
+        self.0.first().filter(|_| self.0.len() == 1)
+    }
+}
+
+impl Contains for RangeSet {
+    fn contains(&self, key: &[u8]) -> bool {
+        let later = self.0.get(1..).unwrap_or_default();
+        let at = later.partition_point(|range| range.start.as_slice() <= key);
+        self.0.get(at).is_some_and(|range| range.contains(key))
+    }
+}
+
+impl<O: Object> Operand<O> {
+    /// Returns the index and the ranges of an operand that consists of nothing else.
+    pub(super) fn ranges(&self, def: &TableDef<O>) -> Option<(Option<usize>, &RangeSet)> {
+        match self {
+            Self::Primary(set) => Some((None, set)),
+            Self::Range { index, range } => Some((Some(def.find(index)?), range)),
+            _ => None,
+        }
+    }
+}
+
+impl<O: Object> Table<O> {
+    /// Prepares the operands of an *and*, and merges the [bounds](Table::bound) on each index.
+    #[inline(never)]
+    pub(super) fn add_operands(&self, plans: &VecDeque<Plan<O>>, operands: &mut Vec<Operand<O>>) {
+        'plans: for plan in plans {
+            let operand = self.operand(plan);
+            if let Some((index, later)) = self.bound(&operand) {
+                for earlier in &mut *operands {
+                    if self.bound(earlier).is_some_and(|(of, _)| of == index)
+                        && let Plan::Primary(set) | Plan::Range { range: set, .. } = earlier
+                    {
+                        // The range of one key must stay exact, so that it can be intersected.
+                        let (mut merged, other) = if later.exact {
+                            (later.clone(), &set.0[0])
+                        } else {
+                            (set.0[0].clone(), later)
+                        };
+                        merged.narrow(other);
+                        *set = RangeSet::of(merged);
+                        continue 'plans;
+                    }
+                }
+            }
+            operands.push(operand);
+        }
+    }
+
+    /// Returns the index and the range of an operand that is a *bound*: one range, in an index in which no object has several keys.
+    pub(super) fn bound<'p>(
+        &self,
+        operand: &'p Operand<O>,
+    ) -> Option<(Option<usize>, &'p KeyRange)> {
+        let (index, set) = operand.ranges(self.def())?;
+        self.has_single_keys(index)
+            .then_some((index, set.single()?))
+    }
+
+    fn operand(&self, plan: &Plan<O>) -> Operand<O> {
+        let of = |index, range| match index {
+            Some(index) => Plan::Range { index, range },
+            None => Plan::Primary(range),
+        };
+        match plan {
+            Plan::All => Plan::All,
+            Plan::Primary(range) => of(None, RangeSet::of(range.clone())),
+            Plan::Range { index, range } => of(Some(*index), RangeSet::of(range.clone())),
+            Plan::And(plans) => {
+                let mut all = Vec::new();
+                self.add_operands(plans, &mut all);
+                Plan::And(all.into())
+            }
+            Plan::Not(plan) => Plan::Not(Box::new(self.operand(plan))),
+            Plan::Filter(accept) => Plan::Filter(Arc::clone(accept)),
+            Plan::Or(plans) => {
+                let (mut lists, mut any) = (BTreeMap::<_, Vec<_>>::new(), VecDeque::new());
+                for plan in plans {
+                    match plan {
+                        Plan::Primary(range) => lists.entry(None).or_default().push(range),
+                        Plan::Range { index, range } => {
+                            lists.entry(Some(*index)).or_default().push(range)
+                        }
+                        other => any.push_back(self.operand(other)),
+                    }
+                }
+                for (index, ranges) in lists {
+                    any.push_front(of(index, RangeSet::union(ranges)));
+                }
+                let is_one = any.len() == 1;
+                any.pop_front_if(|_| is_one).unwrap_or(Plan::Or(any))
+            }
+        }
+    }
+}

@@ -13,7 +13,9 @@ use store_core::{Meta, Object, Query, Read as _, Snapshot, Store, schema};
 use crate::table::{print_columns, print_row};
 use crate::worker::median;
 
-const JOBS: u64 = 1_000_000;
+const SIZES: [u64; 2] = [100_000, 1_000_000];
+/// The length of a list of keys, and the number of groups.
+const KEYS: u64 = 1_000;
 const RUNS: usize = 7;
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
@@ -27,6 +29,8 @@ struct Job {
     worker: String,
     #[index]
     state: u8,
+    #[index]
+    queue: String,
     #[index]
     created: u64,
     #[index]
@@ -45,7 +49,7 @@ enum Reading {
 }
 
 /// There are ten workers, a tenant with half of the jobs, and 100 jobs for each app. The newest 100 jobs wait (0); the others are done (1).
-fn job(id: u64) -> Job {
+fn job(id: u64, jobs: u64) -> Job {
     let mixed = id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 20;
     let env = if mixed.is_multiple_of(7) {
         "test"
@@ -54,7 +58,7 @@ fn job(id: u64) -> Job {
     };
     let labels = [
         ("env", env.to_owned()),
-        ("app", format!("a{}", id % (JOBS / 100))),
+        ("app", format!("a{}", id % (jobs / 100))),
         ("zone", format!("z{}", mixed % 11)),
         ("team", format!("t{}", mixed % 13)),
     ];
@@ -63,14 +67,17 @@ fn job(id: u64) -> Job {
         meta: Meta::default(),
         tenant: format!("t{}", (mixed % 200).saturating_sub(100)),
         worker: format!("w{}", id % 10),
-        state: (id + 100 < JOBS).into(),
+        state: (id + 100 < jobs).into(),
+        queue: format!("q{}", id % KEYS),
         created: id,
         labels: labels.map(|(key, value)| (key.to_owned(), value)).into(),
     }
 }
 
-/// Returns the name of each case, its query, and the rows that SQL counts for it.
-fn cases() -> [(&'static str, Reading, Query<Job>, String); 8] {
+/// The name of a case, its query, and the rows that SQL counts for it.
+type Case = (&'static str, Reading, Query<Job>, String);
+
+fn cases(jobs: u64) -> [Case; 8] {
     use Reading::{Count, Find, Page};
     let labels = |[first, second]: [(&str, &str); 2]| {
         let label = |(key, value)| Job::BY_LABELS.with(key).with(value).all();
@@ -86,7 +93,7 @@ fn cases() -> [(&'static str, Reading, Query<Job>, String); 8] {
     let waiting_sql = "job WHERE worker = 'w3' AND state = 0";
     let newest = Job::BY_STATE
         .eq(&1)
-        .and(Job::BY_CREATED.range(&(JOBS - 200)..));
+        .and(Job::BY_CREATED.range(&(jobs - 200)..));
     let tenant = Job::BY_TENANT_AND_CREATED.with("t0").all();
     let first = |rows: &str, order: &str, limit: usize| {
         format!("(SELECT * FROM {rows} ORDER BY {order} LIMIT {limit})")
@@ -117,7 +124,7 @@ fn cases() -> [(&'static str, Reading, Query<Job>, String); 8] {
             first(&app_sql, "job", 50),
         ),
         (
-            "find by two labels with 80 000 jobs each",
+            "find by two labels with 8 % of the jobs each",
             Find,
             dense,
             dense_sql,
@@ -126,7 +133,7 @@ fn cases() -> [(&'static str, Reading, Query<Job>, String); 8] {
             "find the done jobs among the newest 200",
             Find,
             newest,
-            format!("job WHERE state = 1 AND created >= {}", JOBS - 200),
+            format!("job WHERE state = 1 AND created >= {}", jobs - 200),
         ),
         (
             "count a tenant's jobs",
@@ -143,10 +150,85 @@ fn cases() -> [(&'static str, Reading, Query<Job>, String); 8] {
     ]
 }
 
+/// Returns a list of keys and two bounds, each in both orders. The keys are scattered, and not sorted.
+fn lists_and_bounds(jobs: u64) -> [Case; 4] {
+    let times: Vec<_> = (0..KEYS).map(|at| at * 618_033 % jobs).collect();
+    let texts: Vec<_> = times.iter().map(u64::to_string).collect();
+    let (first, end) = (jobs / 2, jobs / 2 + 20);
+    let list = (
+        Job::BY_CREATED.any_of(&times),
+        format!("created IN ({})", texts.join(",")),
+    );
+    let done = (Job::BY_STATE.eq(&1), "state = 1".to_owned());
+    let since = (
+        Job::BY_CREATED.range(&first..),
+        format!("created >= {first}"),
+    );
+    let until = (Job::BY_CREATED.range(..&end), format!("created < {end}"));
+    [
+        ("find by a list of 1 000 keys and a state", &list, &done),
+        ("the same, with the state first", &done, &list),
+        ("find 20 jobs by two bounds", &since, &until),
+        ("the same, with the upper bound first", &until, &since),
+    ]
+    .map(|(name, (a, a_sql), (b, b_sql))| {
+        (
+            name,
+            Reading::Find,
+            a.clone().and(b.clone()),
+            format!("job WHERE {a_sql} AND {b_sql}"),
+        )
+    })
+}
+
 pub(super) fn compare() -> Result<()> {
-    let (view, db) = (load_store()?, load_sqlite()?);
-    print_columns("queries, us", &["Statehouse", "SQLite"]);
-    for (name, reading, query, rows) in cases() {
+    for jobs in SIZES {
+        let (view, db) = (load_store(jobs)?, load_sqlite(jobs)?);
+        print_columns(&format!("{jobs} jobs, us"), &["Statehouse", "SQLite"]);
+        compare_cases(jobs, &view, &db)?;
+        compare_groups(&view, &db)?;
+        compare_streams(&view)?;
+    }
+    Ok(())
+}
+
+fn compare_groups(view: &Snapshot<Tables>, db: &Connection) -> Result<()> {
+    let weight = |(queue, count): (String, usize)| queue.len() * count;
+    let (found, ours) = measure(|| Ok(view.groups(&Job::BY_QUEUE, ..).map(weight).sum()))?;
+    let (expected, theirs) = measure(|| {
+        let mut groups = db.prepare_cached("SELECT queue, count(*) FROM job GROUP BY queue")?;
+        let weights = groups.query_map((), |row| row.try_into().map(weight))?;
+        Ok(weights.sum::<Result<_, _>>()?)
+    })?;
+    ensure!(found == expected, "the groups differ from those of SQLite");
+    print_row("count by 1 000 groups", &[ours, theirs]);
+    Ok(())
+}
+
+fn compare_streams(view: &Snapshot<Tables>) -> Result<()> {
+    let field: fn(&Job) -> usize = |job| job.state.into();
+    let json: fn(&Job) -> usize = |job| serde_json::to_vec(job).map_or(0, |text| text.len());
+    print_columns("all jobs, us", &["find_owned", "find"]);
+    for (name, read) in [
+        ("read one number of each", field),
+        ("encode each as JSON", json),
+    ] {
+        let (found, owned) = measure(|| {
+            Ok(view
+                .find_owned(Query::<Job>::all())
+                .map(|job| read(&job))
+                .sum())
+        })?;
+        let (expected, borrowed) =
+            measure(|| Ok(view.find(Query::<Job>::all()).map(|job| read(job)).sum()))?;
+        ensure!(found == expected, "{name}: the results differ");
+        print_row(name, &[owned, borrowed]);
+    }
+    Ok(())
+}
+
+fn compare_cases(jobs: u64, view: &Snapshot<Tables>, db: &Connection) -> Result<()> {
+    for (name, reading, query, rows) in cases(jobs).into_iter().chain(lists_and_bounds(jobs)) {
         let (found, ours) = measure(|| {
             Ok(match reading {
                 Reading::Count => view.count(query.clone()),
@@ -177,25 +259,33 @@ fn measure(query: impl Fn() -> Result<usize>) -> Result<(usize, f64)> {
     Ok((query()?, median(times)))
 }
 
-fn load_store() -> Result<Snapshot<Tables>> {
+fn load_store(jobs: u64) -> Result<Snapshot<Tables>> {
     let store = Store::<Tables>::new(Loopback::new())?;
-    for first in (0..JOBS).step_by(1_000) {
-        store
-            .update(|tx| (first..first + 1_000).try_for_each(|id| tx.create(job(id)).map(drop)))?;
+    for first in (0..jobs).step_by(1_000) {
+        store.update(|tx| {
+            (first..first + 1_000).try_for_each(|id| tx.create(job(id, jobs)).map(drop))
+        })?;
     }
     Ok(store.view())
 }
 
-fn load_sqlite() -> Result<Connection> {
+fn load_sqlite(jobs: u64) -> Result<Connection> {
     let db = Connection::open_in_memory()?;
     db.execute_batch(
-        "CREATE TABLE job (id INTEGER PRIMARY KEY, tenant, worker, state, created);
+        "CREATE TABLE job (id INTEGER PRIMARY KEY, tenant, worker, state, created, queue);
          CREATE TABLE label (job INTEGER, key, value, PRIMARY KEY (job, key)) WITHOUT ROWID;
          BEGIN",
     )?;
-    for job in (0..JOBS).map(job) {
-        let row = (job.id, job.tenant, job.worker, job.state, job.created);
-        db.prepare_cached("INSERT INTO job VALUES (?, ?, ?, ?, ?)")?
+    for job in (0..jobs).map(|id| job(id, jobs)) {
+        let row = (
+            job.id,
+            job.tenant,
+            job.worker,
+            job.state,
+            job.created,
+            job.queue,
+        );
+        db.prepare_cached("INSERT INTO job VALUES (?, ?, ?, ?, ?, ?)")?
             .execute(row)?;
         for (key, value) in job.labels {
             db.prepare_cached("INSERT INTO label VALUES (?, ?, ?)")?
@@ -208,6 +298,7 @@ fn load_sqlite() -> Result<Connection> {
          CREATE INDEX by_worker ON job (worker);
          CREATE INDEX by_state ON job (state);
          CREATE INDEX by_created ON job (created);
+         CREATE INDEX by_queue ON job (queue);
          CREATE INDEX by_label ON label (key, value);
          ANALYZE",
     )?;

@@ -199,6 +199,7 @@ impl KeyRange {
         )
     }
 
+    #[inline]
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         let (start, end) = self.bounds();
         key >= start && end.is_none_or(|end| key < end)

@@ -3,7 +3,7 @@
 //! An *or* returns the objects of its first operand, then the new ones of the second, and so on. A later scan can skip what an
 //! earlier one has read from the same index. So the cost of overlapping ranges is that of their union, not of their sum.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use crate::object::query::KeyRange;
 use crate::view::range_scan::RangeScan;
@@ -18,7 +18,11 @@ type End<'k> = Option<&'k [u8]>;
 /// # Complexity
 /// O(n log n) for n scans. Returns fewer than 2n.
 pub(crate) fn disjoint<O>(scans: Vec<RangeScan<O>>) -> Vec<RangeScan<O>> {
-    let (left, pieces) = pieces(&plain_ranges(&scans));
+    let ranges = plain_ranges(&scans);
+    if are_distinct_keys(&ranges) {
+        return scans;
+    }
+    let (left, pieces) = pieces(&ranges);
     let mut pieces = pieces.into_iter();
     let mut result = Vec::with_capacity(scans.len());
     let mut left = left.into_iter();
@@ -43,6 +47,15 @@ pub(super) fn plain_ranges<O>(scans: &[RangeScan<O>]) -> Vec<PlainRange<'_>> {
         ranges.push(scan.own.is_empty().then_some((scan.index, &scan.range)));
     }
     ranges
+}
+
+/// Whether the ranges are a list of different keys, which is the usual *or*.
+fn are_distinct_keys(scans: &[PlainRange<'_>]) -> bool {
+    let mut keys = HashSet::with_capacity(scans.len());
+    scans
+        .iter()
+        .flatten()
+        .all(|(_, range)| range.exact && keys.insert(range.start.as_slice()))
 }
 
 /// Returns the number of pieces left of each scan (`None` if it is unchanged), and the pieces.

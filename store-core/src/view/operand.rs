@@ -45,6 +45,7 @@ impl RangeSet {
 }
 
 impl Contains for RangeSet {
+    #[inline]
     fn contains(&self, key: &[u8]) -> bool {
         let later = self.0.get(1..).unwrap_or_default();
         let at = later.partition_point(|range| range.start.as_slice() <= key);

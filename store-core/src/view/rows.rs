@@ -36,15 +36,14 @@ impl<O: Object> Table<O> {
     #[must_use]
     #[inline(never)]
     pub fn count(&self, query: Query<O>) -> usize {
-        let reader = Reader::new(self, query);
-        let (plan, mut counted) = (&reader.plan, 0);
+        let (plan, mut counted) = (ScanPlan::new(self, query.plan), 0);
         if !(0..plan.scans().len()).all(|scan| plan.accepts_all(self, scan, 0)) {
-            return Rows::new(self, reader).count();
+            return Rows::new(self, Reader::of(plan, query.reverse, query.limit)).count();
         }
         for scan in plan.scans() {
             counted += self.count_range(scan.index, scan.range.bounds());
         }
-        counted.min(reader.remaining)
+        counted.min(query.limit)
     }
 }
 
@@ -128,21 +127,27 @@ impl<'a, O: Object> Iterator for Rows<'a, O> {
 impl<O: Object> Reader<O> {
     #[inline]
     pub(super) fn new(table: &Table<O>, query: Query<O>) -> Self {
-        let repeats = if query.reverse {
+        Self::of(ScanPlan::new(table, query.plan), query.reverse, query.limit)
+    }
+
+    #[inline]
+    fn of(plan: ScanPlan<O>, reverse: bool, limit: usize) -> Self {
+        let repeats = if reverse {
             Repeats::Computed
         } else {
             Repeats::Remembered(None)
         };
         Self {
-            plan: ScanPlan::new(table, query.plan),
-            pass: Pass::new(query.reverse, repeats),
+            plan,
+            pass: Pass::new(reverse, repeats),
             ended: 0,
-            remaining: query.limit,
+            remaining: limit,
             batch_size: 16,
         }
     }
 
     /// Reads the next piece into a batch. Returns the number of accepted objects, or `None` at the end.
+    #[inline]
     pub(super) fn fetch<'a>(
         &mut self,
         table: &'a Table<O>,
@@ -157,6 +162,7 @@ impl<O: Object> Reader<O> {
         let want = self.batch_size.min(self.remaining);
         let fetched = match walk.next(table, &self.plan, &mut self.pass, want) {
             Some(Piece::Run(run)) => self.fetch_from(table, walk, run, batch),
+            Some(Piece::Miss(_)) => 0,
             Some(piece) => {
                 batch[0] = walk.object(table, &self.plan, &mut self.pass, piece);
                 usize::from(batch[0].is_some())

@@ -11,7 +11,7 @@ use crate::object::Object;
 use crate::object::query::{KeyRange, Plan};
 use crate::view::disjoint::disjoint;
 use crate::view::operand::Operand;
-use crate::view::range_scan::RangeScan;
+use crate::view::range_scan::{RangeScan, matches};
 use crate::view::scans_by_key::ScansByKey;
 
 /// The range scans of a query. It is valid for each version of its table in which the same indexes have [single keys](Table::has_single_keys).
@@ -58,6 +58,23 @@ impl<O: Object> ScanPlan<O> {
     /// Returns the further operands of a scan, in the order in which they are checked.
     pub(super) fn operands(&self, scan: usize) -> impl Iterator<Item = &Operand<O>> {
         self.scans()[scan].own.iter().chain(&self.shared)
+    }
+
+    /// Whether an object matches the further operands of a scan. It is known to match the one at the position `proven`.
+    #[inline]
+    pub(super) fn matches(
+        &self,
+        table: &Table<O>,
+        scan: usize,
+        slot: u32,
+        proven: Option<usize>,
+    ) -> bool {
+        for (at, operand) in self.operands(scan).enumerate() {
+            if proven != Some(at) && !matches(table.def(), operand, table.row(slot)) {
+                return false;
+            }
+        }
+        true
     }
 
     /// Whether no other scan uses the same [shortcut](super::shortcut).

@@ -9,7 +9,7 @@ use std::vec;
 use crate::engine::{Intersection, Meeting, Run, Scan, Table};
 use crate::object::Object;
 use crate::object::query::KeyRange;
-use crate::view::range_scan::{FirstKeys, RangeScan, matches};
+use crate::view::range_scan::{FirstKeys, RangeScan};
 use crate::view::repeats::Repeats;
 use crate::view::scan_plan::ScanPlan;
 use crate::view::shortcut::{PATIENCE, Shortcut};
@@ -300,9 +300,7 @@ impl<'a> Walk<'a> {
         let (scan, mark) = (&plan.scans()[self.mark.scan], &mut self.mark);
         let is_match = entry
             .is_none_or(|(run, at)| scan.is_first(table, run, at, &mut mark.first_keys))
-            && plan.operands(mark.scan).enumerate().all(|(at, operand)| {
-                mark.proven == Some(at) || matches(table.def(), operand, table.row(slot))
-            });
+            && plan.matches(table, mark.scan, slot, mark.proven);
         if !is_match {
             mark.shortcut(scan, &mut pass.shortcut).rejected += 1;
             self.patience = self.patience.map(|left| left.saturating_sub(1));

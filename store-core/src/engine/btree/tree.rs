@@ -124,15 +124,21 @@ impl Tree {
     ) -> usize {
         let Some(root) = self.root() else { return 0 };
         let mut page: &Page = root;
+        let Some(end) = end.filter(|_| !start.is_empty()) else {
+            let end = end.map_or(self.len, |end| self.rank(page, end, full));
+            return end - self.rank(page, start, full);
+        };
         // The entries beside the common path of both bounds need no counting.
-        while let Some(end) = end.filter(|_| !is_leaf(page) && !start.is_empty())
-            && let at = child(page, start)
-            && at == child(page, end)
-        {
-            page = &page.boxes()[at];
+        let (mut of_end, mut between) = (page, 0);
+        while !is_leaf(page) && std::ptr::eq(page, of_end) {
+            let (first, last) = (child(page, start), child(page, end));
+            let Some(counts) = node(page).values().get(first..last) else {
+                return 0;
+            };
+            between = counts.iter().map(|count| *count as usize).sum();
+            (page, of_end) = (&page.boxes()[first], &page.boxes()[last]);
         }
-        let end = end.map_or(self.len, |end| self.rank(page, end, full));
-        end.saturating_sub(self.rank(page, start, full))
+        (between + self.rank(of_end, end, full)).saturating_sub(self.rank(page, start, full))
     }
 
     /// Returns the slot of the entry that has `rank` others before it, and appends the stored part of its key.

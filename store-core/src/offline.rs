@@ -131,7 +131,7 @@ pub fn name<O: Object>(object: &O) -> String {
 }
 
 /// Whether two objects have the same encoding, apart from the order of a `HashMap`.
-pub fn are_equal<O: Object>(one: &O, other: &O) -> bool {
+pub fn encode_alike<O: Object>(one: &O, other: &O) -> bool {
     with_buffer(|first| {
         with_buffer(|second| {
             one.encode(first);

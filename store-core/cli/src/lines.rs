@@ -75,7 +75,7 @@ fn write_json<O: Object, F: Form<O>>(object: &O, line: usize, out: &mut Vec<u8>)
     F::write(object, out, &mut numbers)?;
     let renewed = offline::renewed(object)?;
     let shown = renewed.as_ref().unwrap_or(object);
-    if !offline::are_equal(shown, &F::read(&out[start..])?) {
+    if !offline::encode_alike(shown, &F::read(&out[start..])?) {
         return Err("a value would change, such as a float that is not finite".into());
     }
     if renewed.is_some() {
@@ -102,7 +102,7 @@ fn write_json<O: Object, F: Form<O>>(object: &O, line: usize, out: &mut Vec<u8>)
 }
 
 fn is_read_as<O: Object, F: Form<O>>(text: &[u8], object: &O) -> bool {
-    F::read(text).is_ok_and(|read| offline::are_equal(object, &read))
+    F::read(text).is_ok_and(|read| offline::encode_alike(object, &read))
 }
 
 pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(

@@ -174,7 +174,7 @@ impl<O, K: fmt::Debug + ?Sized> Index<O, K> {
             let texts_of = |object| {
                 let mut texts = BTreeMap::new();
                 self.visit_keys(object, &mut |key, bytes| {
-                    _ = texts.insert(bytes.to_vec(), key_text(key))
+                    _ = texts.insert(bytes.to_vec(), key_text(key));
                 });
                 texts
             };

@@ -123,7 +123,7 @@ impl<O: Object> Table<O> {
                     match plan {
                         Plan::Primary(range) => lists.entry(None).or_default().push(range),
                         Plan::Range { index, range } => {
-                            lists.entry(Some(*index)).or_default().push(range)
+                            lists.entry(Some(*index)).or_default().push(range);
                         }
                         other => any.push_back(self.operand(other)),
                     }

@@ -201,7 +201,7 @@ impl<'a> Walk<'a> {
                     }));
                 }
                 Source::NotStarted => {
-                    self.source = Source::Scan(table.scan(scan.index, pass.reverse), None)
+                    self.source = Source::Scan(table.scan(scan.index, pass.reverse), None);
                 }
                 Source::Scan(leaves, run) => {
                     if run.is_none_or(|run| run.is_empty()) {

@@ -22,6 +22,9 @@ pub const CONSTRAINTS_NO_LONGER_MET: &str = "assigned node no longer meets const
 
 /// In a service's update status: the rollback is automatic.
 pub const ROLLED_BACK: &str = "update rolled back";
+/// Ends a service's update status while the update cannot go on.
+pub const WAITS_FOR_NODE: &str =
+    "; it waits for a node, because no available node suits the service and has room";
 
 /// Begins the error for an update that was made from an outdated version.
 pub const OUT_OF_SEQUENCE: &str = "update out of sequence";

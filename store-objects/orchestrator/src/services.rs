@@ -267,18 +267,27 @@ pub(crate) fn decisive_tasks<'a>(view: &View, tasks: &[&'a Task]) -> Option<[Opt
     let service = view.get::<Service>(Id::new(&tasks.first()?.service_id))?;
     let (pauses, ids) = (Pauses::default(), IdSource::new());
     let target = Target::new(view, service, SystemTime::UNIX_EPOCH, &pauses, &ids)?;
-    let Some(started_at) = target.update_start() else {
-        return Some([Release::of(view, service).disproof(tasks), None]);
+    let [decisive, of_node] = if let Some(started_at) = target.update_start() {
+        // Only the old task shows a new leader that a failure on its node counts.
+        let verdict = verdict::judge(&target, started_at, tasks);
+        [
+            verdict.map(|it| it.task),
+            target.task_before_update(tasks, started_at),
+        ]
+    } else {
+        // An old task that works would make room for a successor if no attempt showed that the release has had its turn.
+        let has_old_task = tasks
+            .iter()
+            .any(|it| is_wanted(it) && target.is_outdated(it));
+        let attempt = tasks
+            .iter()
+            .copied()
+            .rfind(|it| has_old_task && target.is_attempt(it));
+        [Release::of(view, service).disproof(tasks), attempt]
     };
-    // Only the old task shows that a failure on its node counts.
-    let old = tasks
-        .iter()
-        .copied()
-        .rfind(|task| target.precedes_update(task));
-    let verdict = verdict::judge(&target, started_at, tasks);
     Some([
-        verdict.map(|it| it.task),
-        old.filter(|_| is_per_node(Some(&target.mode))),
+        decisive,
+        of_node.filter(|_| is_per_node(Some(&target.mode))),
     ])
 }
 

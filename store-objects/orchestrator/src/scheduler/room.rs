@@ -62,6 +62,13 @@ impl<'a> Successor<'a> {
         !self.request.conditions.iter().all(is_granted)
     }
 
+    /// Whether a node takes no tasks now, and could run this one if it were back and empty.
+    pub(crate) fn suits_missing(&self, node: &Arc<Node>) -> bool {
+        let host = Host::new(Arc::clone(node));
+        let unmet = self.request.unmet(&host).map(|(_, condition)| condition);
+        unmet.eq([&Condition::Available])
+    }
+
     /// Whether `count` such tasks fit on these nodes together.
     pub(crate) fn fit_together<'n>(
         mut self,

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use store_objects::notes::Note;
-use store_objects::phrases::ROLLED_BACK;
+use store_objects::phrases::{ROLLED_BACK, WAITS_FOR_NODE};
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
@@ -42,10 +42,6 @@ const START_MAX: Duration = Duration::from_hours(1);
 /// The longest restart delay for which an update waits. A periodic service may restart once a day.
 const RESTART_DELAY_MAX: Duration = Duration::from_mins(1);
 
-/// Ends the message of an update that cannot go on.
-const WAITS: &str =
-    "; it waits for a node, because no available node suits the service and has room";
-
 /// The update or rollback of one service.
 #[derive(Clone, Debug)]
 pub(super) struct Rollout {
@@ -55,6 +51,9 @@ pub(super) struct Rollout {
     unplaced: BTreeSet<SlotKey>,
     /// The slots in which the new spec had failed before a paused update was resumed. No other task stops until they are done.
     suspects: BTreeSet<SlotKey>,
+    /// The nodes that took tasks and had an old one when a global update began, or when this leader took it over. Only their failures
+    /// count: any other node would have got a task without the update, too.
+    judged_nodes: BTreeSet<SlotKey>,
     pub(super) progress: Progress,
 }
 
@@ -173,7 +172,7 @@ impl Rollout {
             .service
             .update_status
             .as_ref()
-            .map_or("", |status| status.message.trim_end_matches(WAITS));
+            .map_or("", |status| status.message.trim_end_matches(WAITS_FOR_NODE));
         let (state, mut message) = match target.update_state() {
             UpdateState::RollbackStarted if before.starts_with(ROLLED_BACK) => (
                 UpdateState::RollbackCompleted,
@@ -218,8 +217,14 @@ impl Rollout {
             let selected = slots.assessed.iter().filter(|(_, slot)| is_selected(slot));
             selected.map(|(key, _)| key.clone()).collect()
         };
+        let judged = slots.assessed.iter().filter(|(key, slot)| {
+            matches!(key, SlotKey::Node(_))
+                && target.room(key) == Room::Open
+                && target.task_before_update(&slot.tasks, started_at).is_some()
+        });
         Self {
             status,
+            judged_nodes: judged.map(|(key, _)| key.clone()).collect(),
             unplaced: select(&had_no_room),
             suspects: select(&is_suspect),
             progress: Progress::default(),
@@ -296,9 +301,7 @@ impl Rollout {
         }
         let earlier = || earlier_failure(target, slot).filter(|_| verdict.is_none());
         let failures = [verdict.as_ref().and_then(Verdict::failure), earlier()];
-        // A node without an old task, such as one that has just joined, would have got a task without the update, too.
-        let counts = matches!(key, SlotKey::Number(_))
-            || slot.tasks.iter().any(|task| target.precedes_update(task));
+        let counts = matches!(key, SlotKey::Number(_)) || self.judged_nodes.contains(key);
         let failures = failures.map(|failure| failure.filter(|_| counts));
         self.progress.note(target, key, slot, pace, failures);
         pace
@@ -449,8 +452,8 @@ fn tell_wait(target: &Target<'_>, plan: &mut Plan, waits: bool) {
     let Some(status) = &target.service.update_status else {
         return;
     };
-    let message =
-        status.message.trim_end_matches(WAITS).to_owned() + if waits { WAITS } else { "" };
+    let message = status.message.trim_end_matches(WAITS_FOR_NODE).to_owned()
+        + if waits { WAITS_FOR_NODE } else { "" };
     if message != status.message {
         change(
             target,

@@ -176,13 +176,29 @@ impl<'a> Target<'a> {
             .is_some_and(|start| created(task) >= start)
     }
 
-    /// Whether a task held its slot when the update began: it was to run, or had ended by itself.
-    pub(super) fn precedes_update(&self, task: &Task) -> bool {
-        self.last_start().is_some_and(|start| {
-            // The clock may stand still in a program's tests.
-            (created(task) < start || self.is_outdated(task))
-                && (is_wanted(task) || ended_by_itself(task) || updated(task) >= start)
-        })
+    /// Returns the task that held a slot when the update began: it was still to run, or it was the last one and had ended by itself.
+    ///
+    /// `slot` has the tasks of the slot, oldest first.
+    pub(super) fn task_before_update<'t>(
+        &self,
+        slot: &[&'t Task],
+        start: SystemTime,
+    ) -> Option<&'t Task> {
+        // The clock may stand still in a program's tests.
+        let is_earlier = |task: &&Task| created(task) < start || self.is_outdated(task);
+        let last = slot.iter().copied().rfind(is_earlier)?;
+        let was_wanted =
+            |task: &&Task| is_earlier(task) && (is_wanted(task) || updated(task) >= start);
+        let wanted = slot.iter().copied().rfind(was_wanted);
+        wanted.or_else(|| ended_by_itself(last).then_some(last))
+    }
+
+    /// Whether a task is an attempt of the last update on its node.
+    pub(super) fn is_attempt(&self, task: &Task) -> bool {
+        task.service_id == self.service.id
+            && self.is_of_last_update(task)
+            && !self.is_outdated(task)
+            && (observed(task) >= ASSIGNED || Note::Overdue.of(task).is_some())
     }
 
     fn last_start(&self) -> Option<SystemTime> {
@@ -233,17 +249,14 @@ impl<'a> Target<'a> {
     /// With `start-first`, the successor would then wait for ever, and no status would say so. But if the release has had an attempt on
     /// that node, the old task is all that works there, so it stays.
     fn blocks_late_successor(&self, old: &Task) -> bool {
-        let is_attempt = |task: &Arc<Task>| {
-            task.service_id == self.service.id
-                && self.is_of_last_update(task)
-                && !self.is_outdated(task)
-                && (observed(task) >= ASSIGNED || Note::Overdue.of(task).is_some())
-        };
         let node = Id::new(&old.node_id);
         matches!(self.mode, Mode::Global(_))
             && self.is_complete()
             && self.is_outdated(old)
-            && !self.view.scan(task::BY_NODE.eq(node)).any(is_attempt)
+            && !self
+                .view
+                .scan(task::BY_NODE.eq(node))
+                .any(|it| self.is_attempt(it))
             && !self
                 .successor(self.spec, &|_| false)
                 .fit_together(1, self.view.get(node).into_iter())
@@ -287,8 +300,8 @@ impl<'a> Target<'a> {
         })
     }
 
-    /// Whether it is the release's fault that a task has no node: it asks more of a node than the previous spec, and fits nowhere, but its
-    /// slot would have room with the previous spec.
+    /// Whether it is the release's fault that a task has no node: it asks more of a node than the previous spec, fits nowhere, and would fit
+    /// on no missing node, but its slot would have room with the previous spec.
     ///
     /// The nodes must have room for one more task of that spec than the other slots have there, which may be larger or smaller now.
     pub(super) fn fits_worse_than_before(&self, task: &Task, slot: &[&Task]) -> bool {
@@ -297,14 +310,12 @@ impl<'a> Target<'a> {
             |it: &Task| it.service_id == self.service.id,
             self.service.previous_spec.as_deref(),
         );
-        let (new, previous) = (
-            Successor::new(self.view, task.clone(), &|_| false),
-            self.successor(previous.unwrap_or(self.spec), &is_own),
-        );
+        let previous = self.successor(previous.unwrap_or(self.spec), &is_own);
         if !self.successor(self.spec, &is_own).asks_more_than(&previous) {
             return false;
         }
         if let Some(own) = node(task) {
+            let new = Successor::new(self.view, task.clone(), &|_| false);
             return !new.fit_together(1, once(own)) && previous.fit_together(1, once(own));
         }
         let has_room = |it: &Task| {
@@ -321,7 +332,13 @@ impl<'a> Target<'a> {
                 .chain([task.slot])
                 .collect();
             let nodes = || self.view.scan(Query::<Node>::all());
-            previous.fit_together(slots.len(), nodes()) && !new.fit_together(1, nodes())
+            // Node events decide where the old tasks are. With `start-first`, they keep serving while the update waits for a spare node.
+            let keeps_serving =
+                |it: &Task| is_own(it) && self.is_outdated(it) && self.is_start_first(it);
+            let new = Successor::new(self.view, task.clone(), &keeps_serving);
+            !nodes().any(|node| new.suits_missing(node))
+                && previous.fit_together(slots.len(), nodes())
+                && !new.fit_together(1, nodes())
         })
     }
 

@@ -374,3 +374,63 @@ fn a_slot_that_waits_after_a_rejection_is_checked_when_its_node_is_removed() {
     assert_eq!(count_running(&cluster, "web"), 1);
     assert_eq!(cluster.service("web").update_status, None);
 }
+
+/// The release asked a little more than the previous spec, and was rolled back although the node for it was only drained.
+#[test]
+fn a_larger_release_waits_only_for_a_missing_node_that_could_run_it() {
+    for (spare_memory, expected) in [(2, Updating), (1, RollbackCompleted)] {
+        let mut cluster = guarded(&["n1"], replicated("web", 1), |spec| {
+            start_first(spec);
+            large::publish(80)(spec);
+        });
+        cluster.create(ready("n2"));
+        cluster.node("n2", set_memory(spare_memory));
+        cluster.node("n2", set_availability(Drain));
+        cluster.update("web", reserve_memory(2));
+        wait(&mut cluster);
+        assert_eq!(cluster.update_status("web").state(), expected);
+    }
+}
+
+/// An old crash in its history made the node count.
+#[test]
+fn a_new_leader_does_not_judge_a_node_that_was_drained_when_the_update_began() {
+    let mut cluster = guarded(&["n1", "n2"], global("web"), |_| {});
+    cluster.report(&cluster.wanted("web")[1].id, Failed);
+    wait(&mut cluster);
+    cluster.node("n2", set_availability(Drain));
+    wait(&mut cluster);
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    cluster.node("n2", set_availability(Active));
+    cluster.settle();
+    cluster.report(&cluster.wanted("web")[1].id, Rejected);
+    cluster.change_leader();
+    wait(&mut cluster);
+    assert_eq!(images(&cluster), ["v2", "v2"]);
+}
+
+/// The reaper deleted the rejected attempt, and the old task then stopped for the next one.
+#[test]
+fn a_short_history_keeps_the_attempt_that_protects_an_old_task() {
+    let mut cluster = guarded(&["n1", "n2"], global("web"), |spec| {
+        start_first(spec);
+        reserve_memory(1)(spec);
+    });
+    cluster.delete::<wire::Cluster>("cluster5");
+    cluster.set_retention(0);
+    for node in ["n1", "n2"] {
+        cluster.node(node, set_memory(2));
+    }
+    wait(&mut cluster);
+    let old = cluster.wanted("web").remove(0);
+    cluster.node(&old.node_id, set_availability(Pause));
+    cluster.update("web", set_image("v2"));
+    wait(&mut cluster);
+    cluster.node(&old.node_id, set_availability(Active));
+    cluster.settle();
+    cluster.report(&cluster.wanted("web")[2].id, Rejected);
+    cluster.node(&old.node_id, set_memory(1));
+    wait(&mut cluster);
+    assert_eq!(cluster.wanted("web")[0].id, old.id);
+}

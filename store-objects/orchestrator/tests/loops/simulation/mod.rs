@@ -14,6 +14,7 @@ mod delays;
 mod endings;
 mod evenness;
 mod harmless;
+mod healthy;
 mod releases;
 mod scarcity;
 mod sizes;

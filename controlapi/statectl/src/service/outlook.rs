@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use store_objects::phrases::{
-    CONSTRAINTS_NO_LONGER_MET, HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, TAKEN,
+    CONSTRAINTS_NO_LONGER_MET, HOST_PORT_IN_USE, INSUFFICIENT_RESOURCES, TAKEN, WAITS_FOR_NODE,
 };
 use store_objects::wire::list_service_statuses_response::ServiceStatus;
 use store_objects::wire::node_spec::Availability;
@@ -205,7 +205,7 @@ impl ServiceView {
                 running.map(|task| task.id.clone()).collect(),
             ));
         }
-        if self.is_updating()
+        if (self.is_updating() && !self.update.message.ends_with(WAITS_FOR_NODE))
             || self
                 .tasks
                 .iter()
@@ -239,7 +239,7 @@ impl ServiceView {
                 task.display_name(),
                 self.update.message
             ))
-        } else if self.done == self.total {
+        } else if self.done == self.total && !self.is_updating() {
             Outlook::Complete(
                 self.tasks
                     .iter()

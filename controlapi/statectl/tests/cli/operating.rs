@@ -166,6 +166,26 @@ fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
     cluster.shows("network inspect tiny", "1 of 1 used");
 }
 
+/// The command treated every running update as under way, and so waited for ever.
+#[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
+fn a_wait_ends_if_the_update_waits_for_a_node() {
+    let cluster = Cluster::start();
+    cluster.join("a");
+    cluster.ok("service create --detach=false --name web app");
+    cluster.ok("node update --availability drain a");
+    until_blocking("the task waits", || {
+        !cluster.ok("task ls -q -f state=pending").is_empty()
+    });
+    cluster.ok("service update -d --image other web");
+    let ended = cluster.run_with("service wait web", "");
+    assert!(
+        ended.code == 1 && ended.err.contains("waits: "),
+        "{ended:?}"
+    );
+    cluster.shows("service inspect web", "it waits for a node");
+}
+
 /// The failed tasks of an earlier run stay, also in slots that the next run does not have.
 #[test]
 #[ignore = "needs both programs: cargo xtask ci ignored"]

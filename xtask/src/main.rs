@@ -18,6 +18,7 @@ mod markdown;
 mod packages;
 mod process_group;
 mod release;
+mod seeded;
 mod smoke;
 mod test;
 mod tidy;

@@ -1,7 +1,7 @@
 //! `cargo xtask ci packages` checks that projects outside this workspace can use the lower crates.
 //!
 //! It builds each generic crate with each of its features alone, and counts the packages that the façade takes. It packages them all for
-//! publishing, and runs the first example of each README in a project outside of this workspace, which depends on the packages. A second
+//! publishing, and checks the first example of each README in a project outside of this workspace, which depends on the packages. A second
 //! project has only `statehouse` and serde, and a third follows the top-level README.
 
 use std::collections::BTreeSet;
@@ -102,17 +102,10 @@ pub(crate) fn run() -> Result<()> {
         "Cargo.lock",
         &fs::read_to_string(root().join("Cargo.lock"))?,
     )?;
-    for name in [
-        "watch-queue",
-        "proposer",
-        "store-core",
-        "store-objects",
-        ONE_CRATE,
-        FACADE,
-    ] {
-        in_project(&format!("run --bin {name}"))?;
-    }
-    // A check finds a file that a package lacks, and costs less than a build.
+    // A check finds a file that a package lacks, and costs less than a build. The examples run as documentation tests.
+    in_project(
+        "check --bin watch-queue --bin proposer --bin store-core --bin store-objects --bin statehouse --bin control-core",
+    )?;
     in_project("check --package one-crate")?;
     follow_readme(&metadata)
 }

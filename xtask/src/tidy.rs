@@ -8,6 +8,7 @@ mod guides;
 mod layers;
 mod modules;
 mod tree;
+mod unrun;
 
 use std::fmt;
 
@@ -30,6 +31,8 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     docs::links,
     docs::plain_markdown,
     guides::programs,
+    unrun::unit_tests,
+    unrun::seeded_tests,
 ];
 
 /// Checks the workspace. Also lists packages that are allowed only in tests and used there.

@@ -222,6 +222,8 @@ pub(crate) struct Target {
     pub(crate) kind: Vec<String>,
     /// Whether `cargo doc` documents it by default.
     pub(crate) doc: bool,
+    /// Whether `cargo test` runs its tests by default.
+    pub(crate) test: bool,
     pub(crate) src_path: PathBuf,
 }
 
@@ -238,6 +240,7 @@ impl Target {
             name: source.to_owned(),
             kind: vec![kind.to_owned()],
             doc: true,
+            test: true,
             src_path: root().join(source),
         }
     }

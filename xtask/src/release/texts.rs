@@ -32,12 +32,9 @@ pub(super) fn with_next_section(changelog: &str) -> String {
 
 /// Raises the version of the workspace, and the version that its crates require of each other.
 pub(super) fn raised_manifest(manifest: &str, from: Version, to: Version) -> String {
-    let (from, to) = (
-        format!("version = \"{from}\""),
-        format!("version = \"{to}\""),
-    );
+    let (from, to) = (format!("{from}\""), format!("{to}\""));
     let raise = |line: &str| {
-        let is_ours = line.starts_with(&from) || line.contains("path = ");
+        let is_ours = line.starts_with("version = ") || line.contains("path = ");
         if is_ours {
             line.replace(&from, &to)
         } else {
@@ -104,7 +101,7 @@ mod tests {
         let (from, to) = versions();
         let manifest = |ours| {
             format!(
-                "version = \"{ours}\"\na = {{ path = \"a\", version = \"{ours}\" }}\nb = {{ version = \"0.2.9\" }}\n"
+                "version = \"{ours}\"\na = {{ path = \"a\", version = \"={ours}\" }}\nb = {{ version = \"0.2.9\" }}\n"
             )
         };
         assert_eq!(raised_manifest(&manifest(from), from, to), manifest(to));

@@ -9,7 +9,8 @@ use anyhow::Result;
 
 use super::loom;
 use crate::command_line::CommandLine;
-use crate::test::{self, ENGINE, STORE_CORE};
+use crate::seeded;
+use crate::test::{ENGINE, STORE_CORE};
 
 /// Tests with one row in the table of the gate.
 pub(super) struct Check {
@@ -90,7 +91,6 @@ impl Check {
 
 /// Returns the checks of the gate. Those with the quickest first result come first.
 pub(super) fn all() -> Result<Vec<Check>> {
-    let tests = test::command()?.args(["--tests"]);
     // A failover that takes too long is a failure. Other skips, such as partitions without root, show in the table.
     let required =
         env::var("TESTS_REQUIRE").map_or(String::new(), |given| given + ",") + "fast-machine";
@@ -108,8 +108,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         sick_machines(DEBUG)?,
         optimized_engine()?,
         Check::new("loom", Unit::Once, 0, loom::commands(None)?),
-        // They include the small simulations and the property tests.
-        Check::new("other tests", Unit::Once, 0, [tests]),
+        other_seeded_tests()?,
     ])
 }
 
@@ -210,6 +209,22 @@ pub(super) fn sick_machines(build: &str) -> Result<Check> {
         commands.push(tests(build, "--test server", filter)?.args(["--include-ignored"]));
     }
     Ok(Check::new("sick machines", Unit::Once, 0, commands))
+}
+
+/// Returns the small simulations and the property tests.
+fn other_seeded_tests() -> Result<Check> {
+    let programs = format!("--lib --test {}", seeded::PROGRAMS.join(" --test "));
+    let mut commands = vec![CommandLine::parse(&format!(
+        "cargo test {DEBUG} {programs}"
+    ))?];
+    for (program, module) in seeded::MODULES {
+        commands.push(tests(
+            DEBUG,
+            &format!("--test {program}"),
+            &format!("{module}::"),
+        )?);
+    }
+    Ok(Check::new("other tests", Unit::Once, 0, commands))
 }
 
 /// Returns the tests of the engine, compiled as users get it. Undefined behaviour often shows only after optimization.

@@ -1,0 +1,15 @@
+//! The integration tests that read a seed. The gate repeats only these and the unit tests, and `tidy` keeps the lists complete.
+
+/// Test programs that the gate repeats whole.
+pub(crate) const PROGRAMS: [&str; 9] = [
+    "data", "feed", "import", "log", "loops", "objects", "queue", "service", "store",
+];
+
+/// Modules of the programs whose other tests mostly wait for timeouts.
+pub(crate) const MODULES: [(&str, &str); 5] = [
+    ("raft", "damage"),
+    ("raft", "disk_use"),
+    ("raft", "power_loss"),
+    ("raft", "schema_histories"),
+    ("server", "kill"),
+];

@@ -97,7 +97,8 @@ fn dependencies(package: &Package, today: &Metadata, support: &[&str]) -> Result
     let mut text = String::new();
     for dependency in &package.dependencies {
         // Pinned previews are internals of a crate, and an old pin would conflict with a new one.
-        if dependency.name == package.name || dependency.req.starts_with('=') {
+        let is_foreign = path_of(&dependency.name, today).is_none();
+        if dependency.name == package.name || is_foreign && dependency.req.starts_with('=') {
             continue;
         }
         let platform = dependency

@@ -2,6 +2,7 @@
 //!
 //! Preparing them moves ranges only to the front, so a filter never sees more objects than the query says.
 
+use std::array;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -12,45 +13,69 @@ use crate::object::query::{Contains, KeyRange, Plan};
 /// A plan in which the ranges that an *or* has in one index are one set.
 pub(crate) type Operand<O> = Plan<O, RangeSet>;
 
-/// Ranges that are sorted, and do not overlap. Clones share them.
+/// Ranges that are sorted, and do not overlap, each with the [`head`] of its start. Clones share them.
 #[derive(Clone)]
-pub(crate) struct RangeSet(pub(super) Arc<[KeyRange]>);
+pub(crate) struct RangeSet(Arc<[(u64, KeyRange)]>);
 
 impl RangeSet {
     fn of(range: KeyRange) -> Self {
-        Self(Arc::new([range]))
+        Self(Arc::new([(head(range.bounds().0), range)]))
     }
 
-    fn union(mut ranges: Vec<&KeyRange>) -> Self {
-        ranges.retain(|range| !range.is_empty());
-        ranges.sort_unstable_by_key(|range| range.bounds().0);
-        let mut union: Vec<KeyRange> = Vec::with_capacity(ranges.len());
-        for range in ranges {
+    fn union(ranges: Vec<&KeyRange>) -> Self {
+        let filled = ranges.into_iter().filter(|range| !range.is_empty());
+        let mut sorted: Vec<_> = filled.map(|it| (head(it.bounds().0), it)).collect();
+        sorted.sort_unstable_by(|(a_head, a), (b_head, b)| {
+            a_head
+                .cmp(b_head)
+                .then_with(|| a.bounds().0.cmp(b.bounds().0))
+        });
+        let mut union: Vec<(u64, KeyRange)> = Vec::with_capacity(sorted.len());
+        for (head, range) in sorted {
             let (start, end) = range.bounds();
-            match union.last_mut().filter(|last| last.contains(start)) {
-                Some(last) => {
+            match union.last_mut().filter(|(_, last)| last.contains(start)) {
+                Some((_, last)) => {
                     let (first, last_end) = last.bounds();
                     *last = KeyRange::of_forms(first, end.zip(last_end).map(|(a, b)| a.max(b)));
                 }
-                None => union.push(range.clone()),
+                None => union.push((head, range.clone())),
             }
         }
         Self(union.into())
     }
 
+    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = &KeyRange> {
+        self.0.iter().map(|(_, range)| range)
+    }
+
     /// Returns the range, if there is exactly one.
     pub(super) fn single(&self) -> Option<&KeyRange> {
-        self.0.first().filter(|_| self.0.len() == 1)
+        self.iter().next().filter(|_| self.0.len() == 1)
     }
 }
 
 impl Contains for RangeSet {
     #[inline]
     fn contains(&self, key: &[u8]) -> bool {
-        let later = self.0.get(1..).unwrap_or_default();
-        let at = later.partition_point(|range| range.start.as_slice() <= key);
-        self.0.get(at).is_some_and(|range| range.contains(key))
+        if let Some(range) = self.single() {
+            return range.contains(key);
+        }
+        let key_head = head(key);
+        let after = self.0.partition_point(|(head, range)| {
+            head.cmp(&key_head)
+                .then_with(|| range.bounds().0.cmp(key))
+                .is_le()
+        });
+        self.0[..after]
+            .last()
+            .is_some_and(|(_, range)| range.contains(key))
     }
+}
+
+/// Returns the first eight bytes of a key, padded with zeros. Keys with different heads compare like those, which takes one instruction.
+fn head(key: &[u8]) -> u64 {
+    let padded = || array::from_fn(|at| key.get(at).copied().unwrap_or(0));
+    u64::from_be_bytes(key.first_chunk().copied().unwrap_or_else(padded))
 }
 
 impl<O: Object> Operand<O> {
@@ -75,11 +100,12 @@ impl<O: Object> Table<O> {
                     if self.bound(earlier).is_some_and(|(of, _)| of == index)
                         && let Plan::Primary(set) | Plan::Range { range: set, .. } = earlier
                     {
+                        let (_, earlier) = &set.0[0];
                         // The range of one key must stay exact, so that it can be intersected.
                         let (mut merged, other) = if later.exact {
-                            (later.clone(), &set.0[0])
+                            (later.clone(), earlier)
                         } else {
-                            (set.0[0].clone(), later)
+                            (earlier.clone(), later)
                         };
                         merged.narrow(other);
                         *set = RangeSet::of(merged);

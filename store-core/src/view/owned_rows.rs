@@ -5,7 +5,7 @@ use std::fmt;
 use std::iter::FusedIterator;
 use std::sync::Arc;
 
-use crate::engine::BATCH;
+use crate::engine::{BATCH, read_ahead};
 use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
@@ -72,8 +72,10 @@ impl<O: Kind<S>, S: Schema> OwnedRows<O, S> {
         while (self.portion.is_empty() || reader.pass.work.entries < end)
             && let Some(fetched) = reader.fetch(table, &mut walk, &mut batch)
         {
-            self.portion
-                .extend(batch[..fetched].iter().flatten().copied().cloned());
+            // The processor overlaps no cache misses across the atomic instruction of a clone or a drop.
+            let objects = batch[..fetched].iter().flatten().copied();
+            objects.clone().for_each(|it| read_ahead::of_shared(&**it));
+            self.portion.extend(objects.cloned());
         }
         self.mark = walk.map(|walk| walk.pause(table, &reader.plan, &reader.pass));
     }

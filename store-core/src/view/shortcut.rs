@@ -137,11 +137,9 @@ impl Smallest {
         rest: &dyn Fn() -> KeyRange,
         reverse: bool,
     ) -> Option<Box<Intersection<'a>>> {
-        let [(index, set)] = &self.cover.sets[..] else {
-            return None;
-        };
+        let (index, range) = self.cover.single()?;
         let mut own = table.by_primary_key(scan.index, &scan.range)?;
-        let other = table.by_primary_key(*index, set.single()?)?;
+        let other = table.by_primary_key(*index, range)?;
         let rest =
             (left() > PATIENCE.max(self.cover.entries / ENTRIES_PER_REJECTION)).then(rest)?;
         own.range = &rest;
@@ -152,28 +150,23 @@ impl Smallest {
 impl<O: Object> Table<O> {
     /// Returns `None` if no ranges have all objects of the operand.
     fn cover(&self, operand: &Operand<O>) -> Option<Cover> {
-        let mut sum = Cover::default();
         match operand {
             Plan::And(all) => {
                 let covers = all.iter().filter_map(|it| self.cover(it));
-                return covers.min_by_key(|it| it.entries);
+                covers.min_by_key(|it| it.entries)
             }
             Plan::Or(any) => {
+                let mut sum = Cover::default();
                 for operand in any {
-                    let cover = self.cover(operand)?;
-                    sum.entries += cover.entries;
-                    sum.sets.extend(cover.sets);
+                    sum.add(self.cover(operand)?);
                 }
+                Some(sum)
             }
             _ => {
                 let (index, set) = operand.ranges(self.def())?;
-                for range in &*set.0 {
-                    sum.entries += self.count_range(index, range.bounds());
-                }
-                sum.sets.push((index, set.clone()));
+                Some(Cover::of(self, index, set))
             }
         }
-        Some(sum)
     }
 
     /// Describes a range for an intersection, if all its keys consist of one value and a primary key.
@@ -198,7 +191,7 @@ impl<O: Object> Table<O> {
 /// Returns the number of ranges that [`Table::cover`] counts.
 fn ranges_in<O>(operand: &Operand<O>) -> usize {
     match operand {
-        Plan::Primary(set) | Plan::Range { range: set, .. } => set.0.len(),
+        Plan::Primary(set) | Plan::Range { range: set, .. } => set.iter().len(),
         Plan::And(operands) | Plan::Or(operands) => operands.iter().map(ranges_in).sum(),
         Plan::All | Plan::Not(_) | Plan::Filter(_) => 0,
     }

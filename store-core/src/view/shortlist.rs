@@ -11,11 +11,60 @@ use crate::view::work::QueryWork;
 /// A sort pauses once it has computed more than this many keys for each object that the scans have rejected.
 const KEYS_PER_REJECTION: usize = 2;
 
-/// Ranges that together have all objects of an operand, each with its index.
+/// Index entries that together have all objects of an operand.
 #[derive(Default)]
 pub(super) struct Cover {
     pub(super) entries: usize,
-    pub(super) sets: Vec<(Option<usize>, RangeSet)>,
+    /// The slots of the entries that counting has found, so that a sort need not search for them again.
+    slots: Vec<u32>,
+    /// The ranges of the other entries, each with its index.
+    ranges: Vec<(Option<usize>, KeyRange)>,
+}
+
+impl Cover {
+    /// Counts a set of ranges. Of several, it takes the slots of each range that lies within one leaf.
+    pub(super) fn of<O: Object>(table: &Table<O>, index: Option<usize>, set: &RangeSet) -> Self {
+        let (mut cover, mut scan) = (Self::default(), table.scan(index, false));
+        for range in set.iter() {
+            if set.single().is_none() {
+                scan.skip();
+                let run = table.next_run(index, &mut scan, range.bounds());
+                if scan.is_done() {
+                    let slots = run.map_or(&[][..], |run| &run.slots()[run.from..run.to]);
+                    cover.entries += slots.len();
+                    cover.slots.extend_from_slice(slots);
+                    continue;
+                }
+            }
+            cover.entries += table.count_range(index, range.bounds());
+            cover.ranges.push((index, range.clone()));
+        }
+        cover
+    }
+
+    pub(super) fn add(&mut self, other: Self) {
+        self.entries += other.entries;
+        self.slots.extend(other.slots);
+        self.ranges.extend(other.ranges);
+    }
+
+    /// Returns the range that has all entries, with its index.
+    pub(super) fn single(&self) -> Option<&(Option<usize>, KeyRange)> {
+        let is_single = self.slots.is_empty() && self.ranges.len() == 1;
+        self.ranges.first().filter(|_| is_single)
+    }
+
+    fn all_slots<O: Object>(&self, table: &Table<O>) -> Vec<u32> {
+        let mut slots = Vec::with_capacity(self.entries);
+        slots.extend_from_slice(&self.slots);
+        for (index, range) in &self.ranges {
+            let mut scan = table.scan(*index, false);
+            while let Some(run) = table.next_run(*index, &mut scan, range.bounds()) {
+                slots.extend_from_slice(&run.slots()[run.from..run.to]);
+            }
+        }
+        slots
+    }
 }
 
 /// Takes a scan that finds an object, and the key of the entry at which it returns the object.
@@ -59,7 +108,7 @@ impl Shortlist {
         let slots = self.slots.get_or_insert_with(|| {
             work.entries += cover.entries;
             work.has_sorted = true;
-            distinct(table.slots_in(cover))
+            distinct(cover.all_slots(table))
         });
         if self.located == slots.len() {
             return true;
@@ -97,21 +146,6 @@ impl Shortlist {
             .take_while(|entry| entry.scan == scan);
         let own = own.filter(|entry| range.contains(&self.keys[entry.key.clone()]));
         own.map(|entry| entry.slot).collect()
-    }
-}
-
-impl<O: Object> Table<O> {
-    fn slots_in(&self, cover: &Cover) -> Vec<u32> {
-        let mut slots = Vec::with_capacity(cover.entries);
-        for (index, set) in &cover.sets {
-            for range in &*set.0 {
-                let mut scan = self.scan(*index, false);
-                while let Some(run) = self.next_run(*index, &mut scan, range.bounds()) {
-                    slots.extend_from_slice(&run.slots()[run.from..run.to]);
-                }
-            }
-        }
-        slots
     }
 }
 

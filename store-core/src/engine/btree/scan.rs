@@ -79,8 +79,13 @@ impl<'a> Scan<'a> {
     }
 
     /// Lets the range begin later from the next call on, in the direction of the scan.
-    pub(in crate::engine) const fn skip(&mut self) {
+    pub(crate) const fn skip(&mut self) {
         self.state = State::NotStarted;
+    }
+
+    /// Whether it is known that the range has no further entries.
+    pub(crate) fn is_done(&self) -> bool {
+        self.state == State::Done
     }
 
     /// Returns the entries of the next leaf that lie in the range. Every call must pass the same range, unless it [skips](Scan::skip).

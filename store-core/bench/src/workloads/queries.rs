@@ -16,7 +16,7 @@ use crate::worker::median;
 const SIZES: [u64; 2] = [100_000, 1_000_000];
 /// The length of a list of keys, and the number of groups.
 const KEYS: u64 = 1_000;
-const RUNS: usize = 7;
+const TURNS: usize = 7;
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 #[index(tenant, created)]
@@ -194,15 +194,13 @@ pub(super) fn compare() -> Result<()> {
 
 fn compare_groups(view: &Snapshot<Tables>, db: &Connection) -> Result<()> {
     let weight = |(queue, count): (String, usize)| queue.len() * count;
-    let (found, ours) = measure(|| Ok(view.groups(&Job::BY_QUEUE, ..).map(weight).sum()))?;
-    let (expected, theirs) = measure(|| {
+    let ours = || Ok(view.groups(&Job::BY_QUEUE, ..).map(weight).sum());
+    let theirs = || {
         let mut groups = db.prepare_cached("SELECT queue, count(*) FROM job GROUP BY queue")?;
         let weights = groups.query_map((), |row| row.try_into().map(weight))?;
         Ok(weights.sum::<Result<_, _>>()?)
-    })?;
-    ensure!(found == expected, "the groups differ from those of SQLite");
-    print_row("count by 1 000 groups", &[ours, theirs]);
-    Ok(())
+    };
+    measure("count by 1 000 groups", [&ours, &theirs])
 }
 
 fn compare_streams(view: &Snapshot<Tables>) -> Result<()> {
@@ -213,50 +211,51 @@ fn compare_streams(view: &Snapshot<Tables>) -> Result<()> {
         ("read one number of each", field),
         ("encode each as JSON", json),
     ] {
-        let (found, owned) = measure(|| {
+        let owned = || {
             Ok(view
                 .find_owned(Query::<Job>::all())
                 .map(|job| read(&job))
                 .sum())
-        })?;
-        let (expected, borrowed) =
-            measure(|| Ok(view.find(Query::<Job>::all()).map(|job| read(job)).sum()))?;
-        ensure!(found == expected, "{name}: the results differ");
-        print_row(name, &[owned, borrowed]);
+        };
+        let borrowed = || Ok(view.find(Query::<Job>::all()).map(|job| read(job)).sum());
+        measure(name, [&owned, &borrowed])?;
     }
     Ok(())
 }
 
 fn compare_cases(jobs: u64, view: &Snapshot<Tables>, db: &Connection) -> Result<()> {
     for (name, reading, query, rows) in cases(jobs).into_iter().chain(lists_and_bounds(jobs)) {
-        let (found, ours) = measure(|| {
+        let ours = || {
             Ok(match reading {
                 Reading::Count => view.count(query.clone()),
                 Reading::Find => view.find(query.clone()).map(black_box).count(),
                 Reading::Page => view.page_after(query.clone(), 50, None)?.objects.len(),
             })
-        })?;
+        };
         let sql = format!("SELECT count(*) FROM {rows}");
-        let (expected, theirs) =
-            measure(|| Ok(db.prepare_cached(&sql)?.query_row((), |row| row.get(0))?))?;
-        ensure!(
-            found == expected,
-            "{name}: {found} objects, but SQLite has {expected}"
-        );
-        print_row(name, &[ours, theirs]);
+        let theirs = || Ok(db.prepare_cached(&sql)?.query_row((), |row| row.get(0))?);
+        measure(name, [&ours, &theirs])?;
     }
     Ok(())
 }
 
-/// Returns the result of a query, and the median of its times in microseconds.
-fn measure(query: impl Fn() -> Result<usize>) -> Result<(usize, f64)> {
-    let time = |_| {
+/// Prints the median times of two queries with the same result, in microseconds.
+///
+/// They take turns, because the speed of a shared machine changes within seconds. The first run of each turn only warms the caches.
+fn measure(name: &str, queries: [&dyn Fn() -> Result<usize>; 2]) -> Result<()> {
+    let (mut times, mut results) = ([Vec::new(), Vec::new()], [0; 2]);
+    for side in (0..2 * TURNS).map(|turn| turn % 2) {
+        results[side] = queries[side]()?;
         let start = Instant::now();
-        black_box(query()?);
-        Ok(start.elapsed().as_secs_f64() * 1e6)
-    };
-    let times = (0..RUNS).map(time).collect::<Result<_>>()?;
-    Ok((query()?, median(times)))
+        black_box(queries[side]()?);
+        times[side].push(start.elapsed().as_secs_f64() * 1e6);
+    }
+    ensure!(
+        results[0] == results[1],
+        "{name}: the results differ: {results:?}"
+    );
+    print_row(name, &times.map(median));
+    Ok(())
 }
 
 fn load_store(jobs: u64) -> Result<Snapshot<Tables>> {

@@ -170,7 +170,7 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         while list.len() < PORTION_BYTES
             && let Some(object) = rest.page.pop_front()
         {
-            self.add(&mut list, object.key(), Some(&object))?;
+            self.add(&mut list, &key_text(object.key()), Some(&object))?;
         }
         Ok((list, rest.page.is_empty() && rest.next.is_none()))
     }
@@ -192,16 +192,19 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         for change in batch.results(&self.query) {
             match change {
                 _ if list.len() > PAGE_BYTES => return Ok(None),
-                ResultChange::Entered(new) => self.add(&mut list, new.key(), Some(new))?,
+                ResultChange::Entered(new) => {
+                    self.add(&mut list, &key_text(new.key()), Some(new))?
+                }
                 ResultChange::Changed { old, new } => {
                     // Equal keys can have different texts, such as one instant in two time zones.
-                    if key_text(old.key()) != key_text(new.key()) {
-                        self.add(&mut list, old.key(), None)?;
+                    let [old_key, new_key] = [old, new].map(|it| key_text(it.key()));
+                    if old_key != new_key {
+                        self.add(&mut list, &old_key, None)?;
                     }
-                    self.add(&mut list, new.key(), Some(new))?;
+                    self.add(&mut list, &new_key, Some(new))?;
                 }
                 ResultChange::Left { old, new } => match old.or(new) {
-                    Some(object) => self.add(&mut list, object.key(), None)?,
+                    Some(object) => self.add(&mut list, &key_text(object.key()), None)?,
                     None => return Ok(None),
                 },
             }
@@ -210,9 +213,9 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
     }
 
     /// Adds a put to a list of changes, or a delete if there is no object.
-    fn add(&self, list: &mut String, key: &O::Key, object: Option<&O>) -> Result<(), HttpError> {
+    fn add(&self, list: &mut String, key: &str, object: Option<&O>) -> Result<(), HttpError> {
         let comma = if list.is_empty() { "" } else { "," };
-        let key = json!(key_text(key)).to_string();
+        let key = json!(key).to_string();
         match object.map(&*self.show).transpose()? {
             Some(json) => list.extend([
                 comma,

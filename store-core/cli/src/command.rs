@@ -10,7 +10,6 @@ use store_core::Schema;
 use crate::progress::Progress;
 use crate::source::Files;
 use crate::tables::Table;
-use crate::terminal::exit_with;
 use crate::{Result, check, export, import, input};
 
 /// Check, export and import the data of a store
@@ -73,7 +72,7 @@ impl DataCommand {
         | Self::Export { source, .. }
         | Self::Import { file: source, .. }) = self;
         let result = self.run_with::<S>(&mut io::stdout().lock(), progress);
-        exit_with(input::finish(source, result))
+        input::finish(source, result)
     }
 
     /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.

@@ -3,10 +3,12 @@
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read};
 use std::path::Path;
+use std::process;
 use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::Result;
+use crate::terminal::report;
 
 /// The rest of an input is discarded up to this size, unless it pauses for this long.
 const REST_BYTES_MAX: u64 = 2 << 30;
@@ -63,13 +65,14 @@ fn read_key(path: &Path) -> Result<[u8; 32]> {
     Ok(key)
 }
 
-/// Discards the rest of standard input, if a command that reads it has failed. `kubectl exec -i` can hang for ever, and show no error, if
-/// the process exits before it has read its input.
-pub(crate) fn finish(source: &Path, result: Result) -> Result {
-    if result.is_err() && is_stdin(source) && !io::stdin().is_terminal() {
+/// Ends a command that reads `source`. After the message of a failure, it discards the rest of standard input, because `kubectl exec -i`
+/// can hang for ever if the process exits before it has read its input.
+pub(crate) fn finish(source: &Path, result: Result) -> ! {
+    let status = report(result);
+    if status != 0 && is_stdin(source) && !io::stdin().is_terminal() {
         discard(io::stdin());
     }
-    result
+    process::exit(status)
 }
 
 fn discard(rest: impl Read + Send + 'static) {

@@ -40,7 +40,7 @@ impl RestoreCommand {
             exit_with(Err(what.into()));
         }
         let result = self.run(socket, io::stdout().lock());
-        exit_with(input::finish(&self.file, result))
+        input::finish(&self.file, result)
     }
 
     /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.

@@ -36,15 +36,68 @@ impl Usage {
         changes: &[Event<S>],
         measured: Growth,
     ) -> Option<AbortReason> {
-        let content = |object: &S::Any| {
-            let content = (kind_of::<S>(object).without_meta)(object);
-            Growth::of::<S>(content.unwrap_or_else(|| object.clone())).in_quota
-        };
+        let content = content_len::<S>;
         let grows = || {
-            let added: i64 = changes.iter().filter_map(Event::added).map(content).sum();
+            let added: u64 = changes.iter().filter_map(Event::added).map(content).sum();
             added > changes.iter().filter_map(Event::removed).map(content).sum()
         };
         let excess = self.excess(measured.in_quota.try_into().ok()?);
         excess.filter(|_| !self.quota.is_soft && grows())
     }
+}
+
+/// Measures a saved state while a restore reads it, so that a state which the quota will refuse need not fit into memory.
+pub(crate) struct Intake<S: Schema> {
+    usage: Usage,
+    bytes: u64,
+    content: u64,
+    /// The objects that `content` lacks. Measuring it copies each object, so that waits until `bytes` is too large.
+    unmeasured: Vec<S::Any>,
+}
+
+impl<S: Schema> Intake<S> {
+    /// Returns `None` if the quota refuses no restore.
+    pub(crate) fn new(usage: Usage) -> Option<Self> {
+        (!usage.quota.is_soft).then_some(Self {
+            usage,
+            bytes: 0,
+            content: 0,
+            unmeasured: Vec::new(),
+        })
+    }
+
+    /// Counts an object. Returns whether the restore may still need it.
+    pub(crate) fn admits(&mut self, object: &S::Any) -> bool {
+        self.bytes += len::<S>(object.clone());
+        if self.refusal().is_none() {
+            self.unmeasured.push(object.clone());
+        }
+        if self.is_excess(self.bytes) {
+            let unmeasured = self.unmeasured.drain(..);
+            self.content += unmeasured.map(|it| content_len::<S>(&it)).sum::<u64>();
+        }
+        self.refusal().is_none()
+    }
+
+    /// Returns a refusal once it is certain that [`Usage::refusal`] would give it.
+    pub(crate) fn refusal(&self) -> Option<AbortReason> {
+        let (size, quota) = (self.bytes, self.usage.quota.bytes);
+        self.is_excess(self.content)
+            .then_some(AbortReason::OverQuota { size, quota })
+    }
+
+    fn is_excess(&self, bytes: u64) -> bool {
+        bytes > self.usage.quota.bytes.max(self.usage.bytes)
+    }
+}
+
+/// Returns the bytes that an object takes of the quota.
+fn len<S: Schema>(object: S::Any) -> u64 {
+    Growth::of::<S>(object).in_quota.cast_unsigned()
+}
+
+/// Like [`len`], without the object's version and times.
+fn content_len<S: Schema>(object: &S::Any) -> u64 {
+    let content = (kind_of::<S>(object).without_meta)(object);
+    len::<S>(content.unwrap_or_else(|| object.clone()))
 }

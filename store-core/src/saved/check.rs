@@ -80,22 +80,22 @@ pub fn check_backup<S: Schema>(
     mut from: impl Read,
     key: Option<&Key>,
 ) -> Result<BackupReport, RestoreError> {
-    let (state, is_encrypted) = read_backup::<S>(&mut from, key, &Tables::new(), &mut |_| {})?;
+    let (state, is_encrypted) = read_backup::<S>(&mut from, key, &Some, &mut |_| {})?;
     Ok(BackupReport::of(
         &Snapshot::new(Arc::new(state)),
         is_encrypted,
     ))
 }
 
-/// Returns the state in a backup, and whether that is encrypted. The state shares its equal objects with `current`.
+/// Returns the state in a backup, and whether that is encrypted. It has the objects that `keep` returns.
 pub(crate) fn read_backup<S: Schema>(
     from: &mut dyn Read,
     key: Option<&Key>,
-    current: &Tables<S>,
+    keep: &(dyn Fn(S::Any) -> Option<S::Any> + Sync),
     tell: Tell<'_>,
 ) -> Result<(Root<S>, bool), RestoreError> {
     backup::read(from, key, |saved| {
-        let keep: Keep<'_, S> = &|object, _| Ok(current.deduplicate(as_logged::<S>(&object)?));
+        let keep: Keep<'_, S> = &|object, _| as_logged::<S>(&object).map(keep);
         let (position, tables) = load::<S>(saved, tell, keep, Tables::filled)?;
         Ok(Root { position, tables })
     })

@@ -9,11 +9,14 @@ use crate::schema::codec::{Record, unknown_table_of_record};
 use crate::schema::originals::{Original, Originals};
 use crate::schema::{AnyObject as _, Schema};
 
-/// Returns the object to keep in place of a decoded one. It also gets the object's record, unless the schema has an encoding of its own.
+/// Returns the object to keep in place of a decoded one, if any. It also gets the object's record, unless the schema has an encoding of its own.
 ///
 /// It runs on the thread that has decoded the object, which then reuses the freed memory.
 pub(crate) type Keep<'a, S> = &'a (
-        dyn Fn(<S as Schema>::Any, Option<&Record<'_>>) -> Result<<S as Schema>::Any, RestoreError>
+        dyn Fn(
+    <S as Schema>::Any,
+    Option<&Record<'_>>,
+) -> Result<Option<<S as Schema>::Any>, RestoreError>
             + Sync
     );
 
@@ -39,7 +42,8 @@ pub(super) enum Decoded<S: Schema> {
     /// An object, with its record if that has an earlier format.
     Object(S::Any, Option<Arc<Original>>),
     Repeated(Box<[u8]>),
-    Retired,
+    /// Its table is retired, or the reader does not keep it.
+    Dropped,
 }
 
 impl<S: Schema> Loaded<S> {
@@ -106,7 +110,7 @@ impl<S: Schema> Loaded<S> {
         } else {
             older
         };
-        self.add(Decoded::of(object, Some(original)));
+        self.add(Decoded::of(object.flatten(), Some(original)));
         Ok(())
     }
 
@@ -123,14 +127,14 @@ impl<S: Schema> Loaded<S> {
                 self.kinds[object.ordinal()].push(object);
             }
             Decoded::Repeated(record) => self.repeated.push_back(record),
-            Decoded::Retired => {}
+            Decoded::Dropped => {}
         }
     }
 }
 
 impl<S: Schema> Decoded<S> {
     fn of(object: Option<S::Any>, record: Option<Record<'_>>) -> Self {
-        object.map_or(Self::Retired, |object| {
+        object.map_or(Self::Dropped, |object| {
             let original = record.and_then(|record| record.to_original::<S>(&object));
             Self::Object(object, original)
         })
@@ -162,7 +166,7 @@ pub(super) fn decode_frame<S: Schema>(
                 })?;
                 let record = peeked.map(|(record, _)| record);
                 let kept = object.map(|it| keep(it, record.as_ref())).transpose()?;
-                Decoded::of(kept, record)
+                Decoded::of(kept.flatten(), record)
             }
         });
     }

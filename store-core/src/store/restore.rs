@@ -10,6 +10,7 @@ use proposer::{
 };
 
 use crate::commit::options::greatest_number;
+use crate::commit::quota::Intake;
 use crate::commit::write::WriteTx;
 use crate::object::error::{NO_STATE, TransactionError};
 use crate::saved::check::{as_logged, read_backup};
@@ -22,6 +23,7 @@ use crate::store::Store;
 use crate::view::read::Read as _;
 use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::pending::Committed;
+use crate::wait::sync::{Mutex, lock};
 
 /// # Saving and restoring
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
@@ -69,7 +71,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// The whole difference becomes one log entry, which holds up all other writes. It may have 1 023 MiB in a cluster, and 1 GiB in a
     /// journal. Deleted objects count, unless they have a [tombstone](crate::Object::tombstone). For a larger difference, start a new store
-    /// from the backup. The guide "Memory" says how much memory a restore needs.
+    /// from the backup. The guide "Memory" says how much memory a restore needs. Of a saved state that exceeds the quota, the store keeps
+    /// only as many decoded objects as would fit.
     ///
     /// # Errors
     /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
@@ -126,13 +129,27 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.restore_saved(&self.read_saved(from, key, tell)?)
     }
 
+    /// Returns a saved state, which shares its equal objects with the current state.
     fn read_saved(
         &self,
         from: &mut dyn Read,
         key: Option<&Key>,
         tell: Tell<'_>,
-    ) -> Result<Root<S>, RestoreError> {
-        Ok(read_backup::<S>(from, key, self.view().tables().0, tell)?.0)
+    ) -> Result<Root<S>, RestoreStateError> {
+        let usage = self.shared().pipeline().usage();
+        let intake = usage.and_then(Intake::<S>::new).map(Mutex::new);
+        let view = self.view();
+        let current = view.tables().0;
+        let keep = |object| {
+            let object = current.deduplicate(object);
+            let is_needed = intake.as_ref().is_none_or(|it| lock(it).admits(&object));
+            is_needed.then_some(object)
+        };
+        let (saved, _) = read_backup::<S>(from, key, &keep, tell)?;
+        match intake.and_then(|it| lock(&it).refusal()) {
+            Some(reason) => Err(TransactionError::Aborted(reason).into()),
+            None => Ok(saved),
+        }
     }
 
     fn restore_saved(&self, saved: &Root<S>) -> Result<Version, RestoreStateError> {

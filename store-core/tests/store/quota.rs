@@ -1,7 +1,12 @@
 //! The quota at its edges. The simulation has transactions in flight, followers and elections.
 
-use proposer::{Journal, JournalOptions};
-use store_core::{AbortReason, Read as _, RestoreStateError, Store, TransactionError};
+use std::sync::{Arc, LazyLock};
+
+use proposer::{Journal, JournalOptions, Loopback};
+use serde::{Deserialize, Serialize};
+use store_core::{
+    AbortReason, Meta, Object, Read as _, RestoreStateError, Store, TransactionError, schema,
+};
 
 use crate::support::{Job, Runner, create, job, options, store};
 
@@ -61,4 +66,55 @@ fn a_state_above_its_quota_starts_and_shrinks_but_no_restore_grows_it() {
     store.set_quota(Some(size));
     store.restore(&*saved).unwrap();
     assert_eq!(store.view().len::<Job>(), 3);
+}
+
+/// A restore loaded the whole backup before it checked the quota, so a wrong file could get the leader killed.
+#[test]
+fn a_restore_holds_no_more_of_a_backup_than_the_quota_allows() {
+    /// Each decoded blob has a reference.
+    static DECODED: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
+
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+    struct Blob {
+        #[key]
+        id: u32,
+        meta: Meta,
+        text: String,
+        #[serde(skip, default = "count")]
+        _counted: Arc<()>,
+    }
+
+    fn count() -> Arc<()> {
+        Arc::clone(&DECODED)
+    }
+
+    schema! { struct Blobs { Blob } }
+
+    let open = || {
+        let store = Store::<Blobs>::new(Loopback::new()).unwrap();
+        store.set_quota(Some(u64::MAX));
+        store
+    };
+    let (large, mut saved) = (open(), Vec::new());
+    for id in 0..200 {
+        let blob = Blob {
+            id,
+            text: "x".repeat(100_000),
+            ..Blob::default()
+        };
+        large.update(|tx| tx.create(blob.clone())).unwrap();
+    }
+    large.save(&mut saved).unwrap();
+    let (size, quota) = (large.stats().state_bytes.unwrap(), 1_050_000);
+
+    let small = open();
+    small.set_quota(Some(quota));
+    let (before, mut held) = (Arc::strong_count(&DECODED), 0);
+    // The last report follows the last object.
+    let refused = small.restore_with(&*saved, |_| held = Arc::strong_count(&DECODED) - before);
+    let Err(RestoreStateError::Transaction(TransactionError::Aborted(reason))) = refused else {
+        panic!("the restore exceeds the quota");
+    };
+    assert_eq!(reason, AbortReason::OverQuota { size, quota });
+    assert!((1..=10).contains(&held), "{held} blobs were held");
 }

@@ -5,8 +5,8 @@ use std::io::{self, BufReader};
 use std::os::unix::net::UnixStream;
 use std::sync::{Mutex, TryLockError};
 
-use proposer::{Key, RestoreError};
-use store_core::{RestoreStateError, Schema, Snapshot, Store};
+use proposer::{AbortReason, Key, RestoreError};
+use store_core::{RestoreStateError, Schema, Snapshot, Store, TransactionError};
 
 use crate::Result;
 use crate::admin::message::{self, Answer};
@@ -44,6 +44,9 @@ impl Restorer {
                 "a restore loses all writes after its backup, so it needs `--yes`".to_owned()
             }
             Err(RestoreStateError::Saved(error)) => advise(&error),
+            Err(RestoreStateError::Transaction(TransactionError::Aborted(
+                reason @ AbortReason::OverQuota { .. },
+            ))) => reason.to_string(),
             Err(error) => return Err(error.into()),
         };
         Err(format!("nothing was changed: {why}").into())

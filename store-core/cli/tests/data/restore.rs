@@ -84,7 +84,10 @@ fn no_cut_flipped_or_extended_backup_changes_anything() {
     refuse(&backup.repeat(10_000));
     assert_fails(restore(&site, &[], &["--yes"]), "is empty");
     store.set_quota(Some(10));
-    assert_fails(restore(&site, &backup, &["--yes"]), "quota");
+    for flags in [&[][..], &["--yes"]] {
+        let refusal = "nothing was changed: the state would grow to";
+        assert_fails(restore(&site, &backup, flags), refusal);
+    }
     assert_eq!(store.view().version().get(), 0);
 }
 

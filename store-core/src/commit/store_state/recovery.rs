@@ -92,11 +92,11 @@ impl<S: Schema> StoreState<S> {
             if let Some(record) = record {
                 inspect(&object, record);
             }
-            Ok(if has_objects {
+            Ok(Some(if has_objects {
                 before.tables.deduplicate(object)
             } else {
                 object
-            })
+            }))
         };
         let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, keep, fill)?;
         drop(before);
@@ -140,7 +140,7 @@ impl<S: Schema> StoreState<S> {
         from: &mut dyn std::io::Read,
     ) -> Result<FirstState, RestoreError> {
         let (origin, tables) =
-            saved::load::<S>(from, &mut |_| {}, &|it, _| Ok(it), Tables::filled)?;
+            saved::load::<S>(from, &mut |_| {}, &|it, _| Ok(Some(it)), Tables::filled)?;
         let version = self.options.first_version(origin);
         let version = version.ok_or_else(|| saved::too_large(origin.version))?;
         let position = LogPosition {

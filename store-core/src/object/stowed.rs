@@ -97,12 +97,6 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
 }
 
 impl<T> Stowed<T> {
-    /// Returns the size of the encoded value in bytes.
-    #[must_use]
-    pub fn encoded_len(&self) -> usize {
-        self.bytes.len()
-    }
-
     const fn of(bytes: Arc<[u8]>) -> Self {
         Self {
             bytes,

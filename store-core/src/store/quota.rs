@@ -68,6 +68,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Blocking
     /// Looks into the buffer of each watch, and commits wait for that.
+    #[doc(hidden)]
     #[must_use]
     pub fn unread_bytes(&self) -> Option<usize> {
         let quota = self.shared().pipeline().quota;

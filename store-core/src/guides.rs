@@ -53,6 +53,7 @@ macro_rules! guide {
         /// [own control plane]: crate::guides::own_control_plane
         /// [proposer::Follower]: proposer::Follower
         /// [proposer::Proposer]: proposer::Proposer
+        /// [`store-cli`]: crate#in-the-repository
         /// [`store-objects`]: crate#in-the-repository
         /// [tutorial]: crate#in-the-repository
         /// [Upgrades]: crate#in-the-repository

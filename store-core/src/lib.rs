@@ -68,6 +68,7 @@
 //!
 //! - `docs/benchmarks.md`
 //! - `docs/limits.md`
+//! - `store-core/cli/README.md`
 //! - `store-core/service/README.md`
 //! - `store-core/statehouse/README.md`
 //! - `store-objects/README.md`

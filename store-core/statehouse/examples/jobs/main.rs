@@ -35,7 +35,7 @@ enum State {
 
 fn open(dir: &str) -> Result<Store<Tables>, StartError> {
     let store = Store::new(Journal::open(dir, JournalOptions::default())?)?;
-    store.set_quota(Some(48 << 20)); // In encoded bytes. For flat structs, this suits 1 GiB of memory.
+    store.set_quota(Some(32 << 20)); // In encoded bytes. For flat structs, this suits 1 GiB of memory.
     Ok(store)
 }
 

@@ -2,7 +2,7 @@
 
 use statehouse::prelude::*;
 
-use crate::Tables;
+use crate::{Failure, Tables};
 
 /// Run this once, and copy each new directory to its machine. Keep `authority.key` secret.
 fn certify() -> std::io::Result<()> {
@@ -25,6 +25,21 @@ fn open_member(id: u64, dir: &str) -> Result<Store<Tables>, StartError> {
         .dir(dir)
         .take_over_from(MemberId::new(1));
     let store = Store::new(member.open()?)?;
-    store.set_quota(Some(48 << 20));
+    store.set_quota(Some(32 << 20));
     Ok(store)
+}
+
+/// Opens the member whose ID is the program's argument. Also returns its HTTP port.
+fn open_from_argument() -> Result<(Store<Tables>, u16), Failure> {
+    let (id, dir, port) = match std::env::args().nth(1).as_deref() {
+        Some("1") => (1, "data", 8100),
+        Some("2") => (2, "data-2", 8200),
+        Some("3") => (3, "data-3", 8300),
+        Some("certify") => {
+            certify()?;
+            std::process::exit(0)
+        }
+        _ => return Err("the argument must be `certify`, 1, 2 or 3".into()),
+    };
+    Ok((open_member(id, dir)?, port))
 }

@@ -8,7 +8,7 @@ data:
     1=jobs-1.jobs.prod.svc.cluster.local:7100,
     2=jobs-2.jobs.prod.svc.cluster.local:7100
   TLS_NAME: member.jobs.prod.svc.cluster.local
-  QUOTA_MIB: "48"
+  QUOTA_MIB: "32"
 ---
 # Gives each pod its name, for the other members.
 apiVersion: v1

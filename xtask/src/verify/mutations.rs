@@ -32,7 +32,7 @@ const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 4] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
-        checks::updates("simulation::endings simulation::stories")
+        checks::updates("simulation::endings simulation::healthy simulation::stories")
     }),
     (Simulation::Tests, TEST_BUGS, checks::single_tests),
 ];

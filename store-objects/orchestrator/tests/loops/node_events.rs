@@ -434,3 +434,29 @@ fn a_short_history_keeps_the_attempt_that_protects_an_old_task() {
     wait(&mut cluster);
     assert_eq!(cluster.wanted("web")[0].id, old.id);
 }
+
+/// No node is judged, so the update completes. A later rollback must still find the release that has worked.
+#[test]
+fn a_global_release_that_fails_only_on_nodes_that_have_returned_is_not_good() {
+    for absence in [Pause, Drain] {
+        let mut cluster = guarded(&["n1"], global("web"), |_| {});
+        let good = cluster.service("web").spec.clone();
+        cluster.node("n1", set_availability(absence));
+        wait(&mut cluster);
+        cluster.update("web", set_image("v2"));
+        wait(&mut cluster);
+        cluster.node("n1", set_availability(Active));
+        for _ in 0..10 {
+            cluster.obey_except(|task| image(task) == "v2" && desired(task) <= Running);
+            for task in cluster.wanted("web") {
+                if image(&task) == "v2" && state(&task) == Assigned {
+                    cluster.report(&task.id, Rejected);
+                }
+            }
+            cluster.advance(10 * SECOND);
+        }
+        assert_eq!(count_running(&cluster, "web"), 0);
+        cluster.update("web", set_image("v3"));
+        assert_eq!(cluster.service("web").previous_spec, good, "{absence:?}");
+    }
+}

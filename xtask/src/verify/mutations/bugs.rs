@@ -110,6 +110,18 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
         replacement: "if !BUG && !self.successor(self.spec, &is_own)",
     },
     Edit {
+        what: "a missing node fails a release that asks more of a node",
+        file: "store-objects/orchestrator/src/services/target.rs",
+        original: "new.suits_missing(node)",
+        replacement: "!BUG && new.suits_missing(node)",
+    },
+    Edit {
+        what: "a node that returns fails a global update",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "&& target.room(key) == Room::Open",
+        replacement: "&& (BUG || target.room(key) == Room::Open)",
+    },
+    Edit {
         what: "a node that has joined fails a global update",
         file: "store-objects/orchestrator/src/services/rollout.rs",
         original: "failure.filter(|_| counts)",

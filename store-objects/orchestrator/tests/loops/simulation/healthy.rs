@@ -114,8 +114,8 @@ impl Story {
         placement(spec).constraints.extend(constraint);
     }
 
-    /// Returns the status at the end. A pause and a rollback both last, so it shows them.
-    fn play(&self, [before, after]: &[Vec<(Event, usize, u32)>; 2]) -> UpdateStatus {
+    /// Returns the world at the end. A pause and a rollback both last, so its status shows them.
+    fn play(&self, [before, after]: &[Vec<(Event, usize, u32)>; 2]) -> World<'_> {
         let mut world = World::new(self);
         world.meet(before);
         if self.replicas.is_none() {
@@ -134,11 +134,11 @@ impl Story {
         world.pass(2 * TICK);
         world.lacking_image.clear();
         for _ in 0..UPDATE_MAX / TICK {
-            if world.cluster.update_status("web").state() == Updating {
+            if world.status().state() == Updating {
                 world.pass(TICK);
             }
         }
-        world.cluster.update_status("web")
+        world
     }
 }
 
@@ -180,6 +180,28 @@ impl<'s> World<'s> {
             world.pass(2 * TICK);
         }
         world
+    }
+
+    fn status(&self) -> UpdateStatus {
+        self.cluster.update_status("web")
+    }
+
+    /// Whether the exception applies: old replicas still run, and no node has room for a successor beside its tasks.
+    fn lacks_spare_node(&self) -> bool {
+        let (story, mut tasks) = (self.story, self.cluster.wanted("web"));
+        tasks.retain(|task| state(task) == Running);
+        let has_room = |(node, memory): (&&str, &i64)| {
+            let own = || tasks.iter().filter(|task| task.node_id == *node);
+            let reserved = own().map(|task| story.reserved[usize::from(image(task) == "v2")]);
+            story.excluded != Some(node)
+                && !(story.has_host_port && own().next().is_some())
+                && reserved.sum::<i64>() + story.reserved[1] <= *memory
+        };
+        story.replicas == Some(tasks.len() as u64)
+            && story.update.order() == UpdateOrder::StartFirst
+            && tasks.iter().any(|task| image(task) != "v2")
+            && !self.nodes.keys().zip(&story.memory).any(has_room)
+            && self.status().message == format!("update in progress{WAITS_FOR_NODE}")
     }
 
     fn meet(&mut self, events: &[(Event, usize, u32)]) {
@@ -235,15 +257,13 @@ fn a_node_event_never_fails_a_healthy_release() {
         let stories = std::iter::repeat_with(|| Story::new(&mut random));
         let healthy = stories
             .take(20 * STORIES_PER_SEED)
-            .filter(|story| story.play(&Default::default()).message == "update completed");
+            .filter(|story| story.play(&Default::default()).status().message == "update completed");
         let checked = healthy.take(STORIES_PER_SEED).inspect(|story| {
-            let status = story.play(&story.events);
-            let lacks_spare_node = story.replicas.is_some()
-                && story.update.order() == UpdateOrder::StartFirst
-                && status.message == format!("update in progress{WAITS_FOR_NODE}");
+            let world = story.play(&story.events);
+            let status = world.status();
             // Without any old task, a request needs no update.
             assert!(
-                [Completed, Unknown].contains(&status.state()) || lacks_spare_node,
+                [Completed, Unknown].contains(&status.state()) || world.lacks_spare_node(),
                 "{}\n{story:?}",
                 status.message
             );

@@ -194,7 +194,7 @@ impl<'s> World<'s> {
             let own = || tasks.iter().filter(|task| task.node_id == *node);
             let reserved = own().map(|task| story.reserved[usize::from(image(task) == "v2")]);
             story.excluded != Some(node)
-                && !(story.has_host_port && own().next().is_some())
+                && (!story.has_host_port || own().next().is_none())
                 && reserved.sum::<i64>() + story.reserved[1] <= *memory
         };
         story.replicas == Some(tasks.len() as u64)

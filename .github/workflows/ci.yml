@@ -49,6 +49,7 @@ jobs:
           - verify upgrade
           - verify mutations
           - verify page
+          - verify minimum-versions
           - verify sanitizers
           - verify fuzz --seconds 300
           - ci comparisons build smoke

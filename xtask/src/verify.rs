@@ -9,6 +9,7 @@ mod gate;
 mod logged;
 mod loom;
 mod mesh;
+mod minimum_versions;
 mod mutations;
 mod networks;
 mod nightly;
@@ -122,6 +123,8 @@ pub(crate) enum What {
     },
     /// Check that the workspace compiles for macOS, and the five layers for Windows, without warnings. Links and runs nothing.
     Platforms,
+    /// Check that the libraries compile with the oldest dependencies that their manifests allow.
+    MinimumVersions,
     /// Insert known bugs into a copy of the workspace, and check that the simulations detect them.
     Mutations(mutations::Options),
     /// Fuzz a store with random operations, and compare it with a plain map.
@@ -174,6 +177,7 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
             .run(),
         What::Package { programs } => package::run(programs.as_deref()),
         What::Platforms => platforms::run(),
+        What::MinimumVersions => minimum_versions::run(),
         What::Mutations(options) => mutations::run(options),
         What::Sanitizers { only } => sanitizers::run(only),
         What::Loom { only } => loom::commands(only.as_deref())?

@@ -108,7 +108,7 @@ impl Settings {
                 .map_err(about(Part::Authority, of_authority))?,
         );
 
-        let resolver = Arc::new(SingleCertAndKey::from(Arc::clone(&own)));
+        let resolver = Arc::new(SingleCertAndKey::from(CertifiedKey::clone(&own)));
         let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(about(Part::Certificate, of_certificate))?

@@ -193,7 +193,7 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
             match change {
                 _ if list.len() > PAGE_BYTES => return Ok(None),
                 ResultChange::Entered(new) => {
-                    self.add(&mut list, &key_text(new.key()), Some(new))?
+                    self.add(&mut list, &key_text(new.key()), Some(new))?;
                 }
                 ResultChange::Changed { old, new } => {
                     // Equal keys can have different texts, such as one instant in two time zones.

@@ -72,7 +72,7 @@ impl Contains for RangeSet {
     }
 }
 
-/// Returns the first eight bytes of a key, padded with zeros. Keys with different heads compare like those, which takes one instruction.
+/// Returns the first eight bytes of a key, padded with zeros. If two heads differ, they give the order of their keys.
 fn head(key: &[u8]) -> u64 {
     let padded = || array::from_fn(|at| key.get(at).copied().unwrap_or(0));
     u64::from_be_bytes(key.first_chunk().copied().unwrap_or_else(padded))

@@ -68,6 +68,24 @@ fn a_state_above_its_quota_starts_and_shrinks_but_no_restore_grows_it() {
     assert_eq!(store.view().len::<Job>(), 3);
 }
 
+#[test]
+fn a_backup_that_exceeds_the_quota_only_by_its_versions_is_restored() {
+    let (older, newer, mut saved) = (store(), store(), Vec::new());
+    // From 128 on, a version takes a further byte.
+    for _ in 0..128 {
+        create(&newer, [job("a")]);
+        newer.update(|tx| tx.delete::<Job>(&"a".into())).unwrap();
+    }
+    for store in [&older, &newer] {
+        create(store, ["a", "b", "c"].map(job));
+        store.set_quota(Some(0));
+    }
+    assert!(newer.stats().state_bytes > older.stats().state_bytes);
+    newer.save(&mut saved).unwrap();
+    older.restore(&*saved).unwrap();
+    assert_eq!(older.view().len::<Job>(), 3);
+}
+
 /// A restore loaded the whole backup before it checked the quota, so a wrong file could get the leader killed.
 #[test]
 fn a_restore_holds_no_more_of_a_backup_than_the_quota_allows() {

@@ -194,6 +194,8 @@ impl Sanitizer {
                 .program_args(["--test-threads=1"]),
             Self::Valgrind => CommandLine::parse(&format!("cargo {test}"))?
                 .env("RUSTFLAGS", pages.trim_start())
+                // Valgrind slows down each instruction, so it pays to have fewer.
+                .env("CARGO_PROFILE_DEV_OPT_LEVEL", "1")
                 .env("PROPTEST_CASES", VALGRIND_CASES)
                 .env(
                     "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER",

@@ -96,7 +96,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         env::var("TESTS_REQUIRE").map_or(String::new(), |given| given + ",") + "fast-machine";
     Ok(vec![
         stores()?,
-        updates("simulation::")?,
+        updates(SIMULATION)?,
         power_losses(None)?,
         cluster()?,
         schema_histories()?,
@@ -117,6 +117,11 @@ const DEBUG: &str = "--workspace";
 /// The server as users run it.
 pub(super) const RELEASE: &str = "--release --package controlapi";
 
+/// The module of the large simulations: those of stores, of updates and of clusters. Give a further one a row, or another name.
+const SIMULATION: &str = "simulation::";
+/// Part of the name of each test that simulates a power loss.
+const POWER_LOSS: &str = "power_loss";
+
 /// Without `--nocapture`, a simulation that ends its stuck process would lose the line with its seed.
 fn tests(build: &str, target: &str, filter: &str) -> Result<CommandLine> {
     CommandLine::parse(&format!(
@@ -125,7 +130,7 @@ fn tests(build: &str, target: &str, filter: &str) -> Result<CommandLine> {
 }
 
 pub(super) fn stores() -> Result<Check> {
-    let command = tests(DEBUG, "--test store", "simulation::")?;
+    let command = tests(DEBUG, "--test store", SIMULATION)?;
     Ok(Check::new("stores", Unit::Seed, 2, [command]))
 }
 
@@ -140,7 +145,7 @@ const CLUSTER: &str =
     "-p proposer-raft -p statectl -p xtask --config profile.dev.package.proposer-raft.opt-level=1";
 
 pub(super) fn cluster() -> Result<Check> {
-    let command = tests(CLUSTER, "--lib", "simulation::")?;
+    let command = tests(CLUSTER, "--lib", SIMULATION)?;
     Ok(Check::new("cluster", Unit::Seed, 6, [command]))
 }
 
@@ -154,7 +159,7 @@ pub(super) fn power_losses(program: Option<&str>) -> Result<Check> {
     let command = tests(
         DEBUG,
         program.unwrap_or("--test log --test raft --test data --lib"),
-        "power_loss",
+        POWER_LOSS,
     )?;
     Ok(Check::new("power losses", Unit::Seed, 4, [command]))
 }
@@ -211,18 +216,17 @@ pub(super) fn sick_machines(build: &str) -> Result<Check> {
     Ok(Check::new("sick machines", Unit::Once, 0, commands))
 }
 
-/// Returns the small simulations and the property tests.
+/// Returns the small simulations and the property tests. The large simulations and the power losses have rows of their own.
 fn other_seeded_tests() -> Result<Check> {
     let programs = format!("--lib --test {}", seeded::PROGRAMS.join(" --test "));
     let mut commands = vec![CommandLine::parse(&format!(
-        "cargo test {DEBUG} {programs}"
+        "cargo test {DEBUG} {programs} -- --skip {SIMULATION} --skip {POWER_LOSS}"
     ))?];
     for (program, module) in seeded::MODULES {
-        commands.push(tests(
-            DEBUG,
-            &format!("--test {program}"),
-            &format!("{module}::"),
-        )?);
+        if module != POWER_LOSS {
+            let filter = format!("{module}:: --include-ignored");
+            commands.push(tests(DEBUG, &format!("--test {program}"), &filter)?);
+        }
     }
     Ok(Check::new("other tests", Unit::Once, 0, commands))
 }

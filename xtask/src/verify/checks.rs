@@ -117,7 +117,7 @@ const DEBUG: &str = "--workspace";
 /// The server as users run it.
 pub(super) const RELEASE: &str = "--release --package controlapi";
 
-/// The module of the large simulations: those of stores, of updates and of clusters. Give a further one a row, or another name.
+/// The module of the simulations of stores, updates and clusters. "other tests" skips each such module, so a new module needs a row.
 const SIMULATION: &str = "simulation::";
 /// Part of the name of each test that simulates a power loss.
 const POWER_LOSS: &str = "power_loss";

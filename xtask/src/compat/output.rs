@@ -103,7 +103,8 @@ impl Session<'_> {
 
     /// Starts the server, and returns it with the address of its metrics.
     fn start(&self) -> Result<(Server, String)> {
-        let line = "--state-dir state --log error --listen-remote 127.0.0.1:0 --listen-metrics 127.0.0.1:0";
+        // Some metrics exist only with a quota.
+        let line = "--state-dir state --log error --listen-remote 127.0.0.1:0 --listen-metrics 127.0.0.1:0 --quota-mib 64";
         let greeting = self.dir.join("greeting");
         let mut command = self.command("stated", line);
         command.stdout(File::create(&greeting)?);

@@ -13,3 +13,10 @@ pub(crate) const MODULES: [(&str, &str); 5] = [
     ("raft", "schema_histories"),
     ("server", "kill"),
 ];
+
+/// The sources of the tests in which the gate has a row for the modules `simulation`. It skips such modules in all other tests.
+pub(crate) const SIMULATED: [&str; 3] = [
+    "proposer/raft/src/",
+    "store-core/tests/store/",
+    "store-objects/orchestrator/tests/loops/",
+];

@@ -33,6 +33,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     guides::programs,
     unrun::unit_tests,
     unrun::seeded_tests,
+    unrun::simulations,
 ];
 
 /// Checks the workspace. Also lists packages that are allowed only in tests and used there.

@@ -62,6 +62,29 @@ pub(super) fn seeded_tests(tree: &Tree) -> Vec<Finding> {
     findings.collect()
 }
 
+/// Rule: each module of simulations has a row in the gate.
+pub(super) fn simulations(tree: &Tree) -> Vec<Finding> {
+    let is_simulation = |line: &str| {
+        let mut words = line
+            .split_whitespace()
+            .skip_while(|it| it.starts_with("pub"));
+        let name = words.next().filter(|it| *it == "mod").and(words.next());
+        name.is_some_and(|it| it.trim_end_matches(';').ends_with("simulation"))
+    };
+    let has_row = |path: &str| seeded::SIMULATED.iter().any(|it| path.starts_with(it));
+    let missing = tree
+        .sources()
+        .filter(|(path, text)| !has_row(path) && text.lines().any(is_simulation));
+    let findings = missing.map(|(path, _)| Finding {
+        rule: "unrun",
+        at: path.to_owned(),
+        problem: "the gate skips its module of simulations".to_owned(),
+        fix: "give it a row in xtask/src/verify/checks.rs, and list it in xtask/src/seeded.rs"
+            .to_owned(),
+    });
+    findings.collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -89,5 +112,18 @@ mod tests {
             "a/tests/server/other.rs",
         ];
         assert_eq!(paths.map(findings), [0, 0, 1]);
+    }
+
+    #[test]
+    fn a_simulation_needs_a_row() {
+        for (path, text, findings) in [
+            ("proposer/raft/src/lib.rs", "mod simulation;", 0),
+            ("proposer/src/lib.rs", "mod simulation;", 1),
+            ("a/tests/feed.rs", "pub(crate) mod disk_simulation {", 1),
+            ("a/tests/feed.rs", "mod simulated; // No simulation", 0),
+        ] {
+            let tree = Tree::default().with(path, text);
+            assert_eq!(simulations(&tree).len(), findings, "{path}: {text}");
+        }
     }
 }

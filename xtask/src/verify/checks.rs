@@ -117,7 +117,7 @@ const DEBUG: &str = "--workspace";
 /// The server as users run it.
 pub(super) const RELEASE: &str = "--release --package controlapi";
 
-/// The module of the simulations of stores, updates and clusters. "other tests" skips each such module, so a new module needs a row.
+/// The module of the simulations of stores, updates and clusters, in [`seeded::SIMULATED`].
 const SIMULATION: &str = "simulation::";
 /// Part of the name of each test that simulates a power loss.
 const POWER_LOSS: &str = "power_loss";
@@ -127,6 +127,11 @@ fn tests(build: &str, target: &str, filter: &str) -> Result<CommandLine> {
     CommandLine::parse(&format!(
         "cargo test {build} {target} -- {filter} --nocapture"
     ))
+}
+
+/// Returns the options that select the unit tests and [`seeded::PROGRAMS`].
+fn whole_programs() -> String {
+    format!("--lib --test {}", seeded::PROGRAMS.join(" --test "))
 }
 
 pub(super) fn stores() -> Result<Check> {
@@ -156,11 +161,8 @@ fn cluster_events() -> Result<Check> {
 
 /// Returns the simulations of power losses in one test program, or in all.
 pub(super) fn power_losses(program: Option<&str>) -> Result<Check> {
-    let command = tests(
-        DEBUG,
-        program.unwrap_or("--test log --test raft --test data --lib"),
-        POWER_LOSS,
-    )?;
+    let all = format!("--test raft {}", whole_programs());
+    let command = tests(DEBUG, program.unwrap_or(&all), POWER_LOSS)?;
     Ok(Check::new("power losses", Unit::Seed, 4, [command]))
 }
 
@@ -218,7 +220,7 @@ pub(super) fn sick_machines(build: &str) -> Result<Check> {
 
 /// Returns the small simulations and the property tests. The large simulations and the power losses have rows of their own.
 fn other_seeded_tests() -> Result<Check> {
-    let programs = format!("--lib --test {}", seeded::PROGRAMS.join(" --test "));
+    let programs = whole_programs();
     let mut commands = vec![CommandLine::parse(&format!(
         "cargo test {DEBUG} {programs} -- --skip {SIMULATION} --skip {POWER_LOSS}"
     ))?];

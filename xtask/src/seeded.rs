@@ -14,7 +14,7 @@ pub(crate) const MODULES: [(&str, &str); 5] = [
     ("server", "kill"),
 ];
 
-/// The sources of the tests in which the gate has a row for the modules `simulation`. It skips such modules in all other tests.
+/// The directories whose modules `simulation` have a row in the gate. The gate skips a module of that name anywhere else.
 pub(crate) const SIMULATED: [&str; 3] = [
     "proposer/raft/src/",
     "store-core/tests/store/",

@@ -280,24 +280,43 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         key: &O::Key,
         change: impl FnOnce(&mut O),
     ) -> Result<Arc<O>, UpdateError> {
+        let modified = self.try_modify(key, |object| {
+            change(object);
+            Ok(())
+        });
+        modified.map(|(object, ())| object)
+    }
+
+    /// Like [`WriteTx::modify`], but the closure may fail, and returns a value. Returns the new object as stored, and that value.
+    ///
+    /// Use it to modify a stowed field, or to refuse a change that depends on the object.
+    ///
+    /// # Errors
+    /// The error of the closure, or those of [`WriteTx::modify`]. The object is then unchanged.
+    ///
+    /// # Panics
+    /// If the closure succeeds, and has changed the primary key.
+    pub fn try_modify<O: Kind<S> + Clone, T, E: From<UpdateError>>(
+        &mut self,
+        key: &O::Key,
+        change: impl FnOnce(&mut O) -> Result<T, E>,
+    ) -> Result<(Arc<O>, T), E> {
         if self.get::<O>(key).is_none() {
-            return Err(UpdateError::NotFound {
-                table: O::TABLE,
-                key: key_text(key),
-            });
+            let (table, key) = (O::TABLE, key_text(key));
+            return Err(UpdateError::NotFound { table, key }.into());
         }
         // Begin the update's own version of the table now, while the processor loads the fields. `get` has noted the slot.
         let slot = *self.last_read.get_mut();
         let stored = self.tables.get_mut::<O>().row(slot);
         let (meta, mut object) = (stored.meta(), O::clone(stored));
-        change(&mut object);
+        let value = change(&mut object)?;
         assert!(
             object.key() == key,
             "a modification must not change the primary key, {}",
             key_text(key)
         );
         object.set_meta(meta);
-        self.replace(Some(slot), object, None)
+        Ok((self.replace(Some(slot), object, None)?, value))
     }
 
     /// Like [`WriteTx::modify`], but writes only if the closure has changed the object. Returns the new one as stored, or `None` if it has

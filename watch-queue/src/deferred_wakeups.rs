@@ -29,6 +29,14 @@ impl<E: Topics> DeferredWakeups<E> {
         }
     }
 
+    /// Empties the buffer of each [sheddable](crate::Options::sheddable) subscription that has lagged in this publication. It then
+    /// resumes from the last batch that it has received.
+    pub fn shed_lagged(&mut self) {
+        if let Some(publication) = &mut self.publication {
+            publication.shed_lagged();
+        }
+    }
+
     /// Begins to publish the events.
     pub(crate) fn publication(&mut self, audience: Audience) -> &mut Publication<E> {
         let events = self

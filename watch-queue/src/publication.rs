@@ -159,6 +159,17 @@ impl<E: Topics> Publication<E> {
         }
     }
 
+    /// Does the work of [`DeferredWakeups::shed_lagged`](crate::DeferredWakeups::shed_lagged), after a delivery.
+    pub(crate) fn shed_lagged(&mut self) {
+        for subscription in self.ended.iter().filter(|it| it.is_sheddable) {
+            subscription.with_buffer(|buffer| {
+                if let Some(RecvError::Lagged { resume_from }) = buffer.end_reason() {
+                    buffer.shed_through(resume_from, &mut self.deferred.batches);
+                }
+            });
+        }
+    }
+
     /// Wakes the waiting tasks and drops everything collected. The caller holds no lock.
     pub(crate) fn finish(self) {
         self.deferred.finish();

@@ -34,7 +34,7 @@ use crate::commit::packed::Packer;
 use crate::commit::pipeline::Pipeline;
 use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
-use crate::commit::unread::{Note, Unread};
+use crate::commit::unread::{Note, Unread, retain_unread};
 use crate::commit::writer_lock::WriterLock;
 use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
@@ -188,7 +188,13 @@ impl<S: Schema> StoreState<S> {
                 self.watchers.deliver(at, news.events)
             };
             match delivered {
-                Ok(delivery) => after.deliveries.push(delivery),
+                Ok(mut delivery) => {
+                    // No later commit would count for such a watch, so the limit would never free its buffer.
+                    if unread_bytes_max.is_some() {
+                        delivery.shed_lagged();
+                    }
+                    after.deliveries.push(delivery);
+                }
                 // A closed store has no watchers.
                 Err(PublishError::Closed) => {}
                 Err(error) => unreachable!("versions ascend: {error}"),
@@ -218,12 +224,14 @@ impl<S: Schema> StoreState<S> {
         loan
     }
 
-    /// Returns the size of the transactions that watchers have not read.
+    /// Returns the size of the transactions that watchers have not read. It looks on a copy of the notes, so that commits go on.
     pub(crate) fn unread_bytes(&self) -> usize {
+        let (mut notes, lent) = lock(&self.unread).copy();
         let mut after = self.after_step();
-        let mut unread = lock(&self.unread);
-        after.deliveries.push(unread.look(&self.watchers));
-        unread.bytes()
+        after
+            .deliveries
+            .push(retain_unread(&mut notes, &self.watchers));
+        lent + notes.iter().map(|(_, bytes)| bytes).sum::<usize>()
     }
 
     pub(crate) fn committed_version(&self) -> Version {

@@ -4,7 +4,7 @@
 //! receiving cheap. Instead, this module notes each commit, and looks into the buffers only when the notes exceed the limit.
 //!
 //! A group of transactions that commit together is one note, because no task of a watcher runs in between. The largest note does not
-//! count, so neither such a group nor a restore ends a watch.
+//! count, so neither such a group nor a restore ends a watch. A watch that has lagged keeps nothing.
 
 use std::ops::RangeInclusive;
 
@@ -63,7 +63,8 @@ impl Unread {
         if !self.size.exceeds(bytes_max) && self.notes.len() < self.confirmed + NOTES_MAX {
             return;
         }
-        defer(self.look(watchers));
+        defer(retain_unread(&mut self.notes, watchers));
+        self.recount();
         // An eighth stays free, so that the next look is not due at once.
         let mut size = Size::default();
         let too_old = self.notes.iter().rposition(|(_, bytes)| {
@@ -77,23 +78,9 @@ impl Unread {
         }
     }
 
-    /// Forgets the commits that no buffer has.
-    pub(crate) fn look<E: Topics>(&mut self, watchers: &Queue<E>) -> DeferredWakeups<E> {
-        let mut is_unread = vec![false; self.notes.len()];
-        let deferred = watchers.visit_sheddable(|unread| {
-            let found = self.notes.partition_point(|(at, _)| *at.end() < unread);
-            if let Some((at, _)) = self.notes.get(found) {
-                is_unread[found] |= at.contains(&unread);
-            }
-        });
-        let mut is_unread = is_unread.into_iter();
-        self.notes.retain(|_| is_unread.next() == Some(true));
-        self.recount();
-        deferred
-    }
-
-    pub(crate) fn bytes(&mut self) -> usize {
-        self.size.sum + self.loans.bytes()
+    /// Returns the notes, and the size of the loans.
+    pub(crate) fn copy(&mut self) -> (Vec<Note>, usize) {
+        (self.notes.clone(), self.loans.bytes())
     }
 
     fn recount(&mut self) {
@@ -102,4 +89,21 @@ impl Unread {
             self.size.add(*bytes);
         }
     }
+}
+
+/// Looks into the buffers, and removes the notes of the commits that none of them has.
+pub(crate) fn retain_unread<E: Topics>(
+    notes: &mut Vec<Note>,
+    watchers: &Queue<E>,
+) -> DeferredWakeups<E> {
+    let mut is_unread = vec![false; notes.len()];
+    let deferred = watchers.visit_sheddable(|unread| {
+        let found = notes.partition_point(|(at, _)| *at.end() < unread);
+        if let Some((at, _)) = notes.get(found) {
+            is_unread[found] |= at.contains(&unread);
+        }
+    });
+    let mut is_unread = is_unread.into_iter();
+    notes.retain(|_| is_unread.next() == Some(true));
+    deferred
 }

@@ -1,9 +1,9 @@
 //! A watch that continues: it resumes when it falls behind, and starts again from a snapshot when it must.
 
-use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::{fmt, mem};
 
 use futures_core::Stream;
 use proposer::{Epoch, Proposer, Version};
@@ -51,6 +51,8 @@ pub struct Follow<S: Schema> {
     epoch: Epoch,
     resumes: bool,
     reach: Reach,
+    /// Whether the limit for watchers has taken the log out of reach, and no warning has said so yet.
+    owes_warning: bool,
     stage: Stage<S>,
 }
 
@@ -74,7 +76,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// A receiver that falls behind gets the changes from the history. It gets a new snapshot whenever the store cannot return exactly the
     /// matching changes: the history no longer has them, it lacks an old object that decides whether a change matches, or this replica has
     /// received the leader's saved state instead of the transactions. In a store [that limits the watch](Store::set_unread_bytes_max), a
-    /// receiver that has fallen behind uses only the history in memory.
+    /// receiver that has fallen behind uses only the history in memory. If that history is shorter than the writes during the handling of
+    /// one snapshot, the receiver gets only snapshots. The first of them logs a warning.
     pub fn follow(&self, watch: Watch<S>) -> Follow<S> {
         Follow {
             store: Box::new(self.clone().retyped().downgrade()),
@@ -82,6 +85,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             epoch: Epoch::ZERO,
             resumes: true,
             reach: Reach::Log,
+            owes_warning: false,
             stage: Stage::Snapshot,
         }
     }
@@ -181,7 +185,18 @@ impl<S: Schema> Follow<S> {
                         (view.epoch(), Stage::Watching(changes.into_stream()));
                     return Poll::Ready(Ok(Followed::Snapshot(view)));
                 }
-                Stage::Resume(position) => resume(&store()?, *position, &self.watch, self.reach),
+                Stage::Resume(position) => {
+                    let store = store()?;
+                    let next = resume(&store, *position, &self.watch, self.reach);
+                    // After a restore, the log would not have helped.
+                    if matches!(next, Stage::Snapshot)
+                        && position.is_of(store.view().epoch())
+                        && mem::take(&mut self.owes_warning)
+                    {
+                        warn_of_snapshots();
+                    }
+                    next
+                }
                 Stage::Behind(position, reached) => match ready!(Pin::new(reached).poll(context)) {
                     Ok(()) => position.map_or(Stage::Snapshot, Stage::Resume),
                     Err(_) => Stage::Ended(WatchEnd::closed(&store()?.shared().versions)),
@@ -195,6 +210,7 @@ impl<S: Schema> Follow<S> {
                     Some(Err(WatchEnd::Lagged { resume_from })) if self.resumes => {
                         // Each slow receiver would keep its own copy of the log's objects.
                         if store()?.shared().limits(&self.watch) {
+                            self.owes_warning |= self.reach == Reach::Log;
                             self.reach = Reach::Memory;
                         }
                         Stage::Resume(Position {
@@ -235,6 +251,14 @@ fn resume<S: Schema>(
         Ok(changes) => Stage::Watching(changes.into_stream()),
         Err(_) => Stage::Snapshot,
     }
+}
+
+fn warn_of_snapshots() {
+    tracing::warn!(
+        "a `follow` has fallen behind the history in memory, and gets a snapshot, because the store has a quota. It gets only snapshots \
+         for as long as the writes during one of them exceed that history. Raise `StoreOptions::history_bytes_max` and \
+         `history_changes_max`, or give the watch a buffer of its own with `Watch::with_capacity`; both take memory"
+    );
 }
 
 impl<S: Schema> Stream for Follow<S> {

@@ -55,8 +55,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// commit together count as one. The largest one does not count, so a restore ends no watch.
     ///
     /// Above seven eighths of the limit, the watches with the oldest unread transactions may end with
-    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), however little they keep themselves. They lose their buffers. `follow` continues from
-    /// the history in memory, or with a snapshot. A watch [with a capacity of its own](crate::Watch::with_capacity) is exempt.
+    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), however little they keep themselves. A watch that has lagged, for this reason or
+    /// because its buffer was full, loses its buffer. `follow` continues from the history in memory, or with a snapshot. A watch
+    /// [with a capacity of its own](crate::Watch::with_capacity) is exempt.
     ///
     /// Choose at least twice [`in_flight_bytes_max`](crate::StoreOptions::in_flight_bytes_max), because that much can commit in a burst.
     pub fn set_unread_bytes_max(&self, bytes: usize) {
@@ -66,8 +67,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Returns the size of the transactions that count towards [that limit](Store::set_unread_bytes_max), including the largest one. `None`
     /// without a quota.
     ///
-    /// # Blocking
-    /// Looks into the buffer of each watch, and commits wait for that.
+    /// # Complexity
+    /// Looks into the buffer of each watch. Commits go on meanwhile.
     #[doc(hidden)]
     #[must_use]
     pub fn unread_bytes(&self) -> Option<usize> {

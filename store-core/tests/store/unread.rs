@@ -1,14 +1,16 @@
 //! In a store with a quota, the history and all watchers together keep a limited number of bytes alive.
 
+use std::fs;
 use std::sync::{Arc, Weak};
 
 use proposer::testing::{Random, for_each_seed};
 use proposer::{Applied, Journal, JournalOptions, Loopback, LoopbackOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Followed, Meta, NoBatch, Object, Query, Read as _, Store, StoreOptions, Subscription, Version,
-    Watch, WatchEnd, schema,
+    Follow, Followed, Meta, NoBatch, Object, Query, Read as _, Store, StoreOptions, Subscription,
+    Version, Watch, WatchEnd, schema,
 };
+use tempfile::NamedTempFile;
 
 use crate::support::manual::Manual;
 
@@ -108,7 +110,7 @@ fn objects_that_grow_and_shrink_and_watchers_that_stall_keep_the_limits() {
             let id = random.below(8) as u64;
             if random.one_in(10) {
                 let watch = Watch::object::<Note>(&id);
-                // A small buffer ends by its capacity, and still has its objects.
+                // A small buffer ends by its capacity.
                 let small = random.one_in(2).then(|| watch.clone().with_capacity(3));
                 let watch = small.map_or(watch, Watch::limited_in_bytes);
                 let (changes, due) = (observed.store.watch(watch), Vec::new());
@@ -167,6 +169,23 @@ fn neither_one_large_transaction_nor_the_traffic_of_others_ends_a_watch() {
         versions
     );
     assert_eq!(observed.store.unread_bytes(), Some(0));
+}
+
+/// The watch ended by its capacity and kept its buffer, so no later write counted, and the restore was exempt as the largest one.
+#[test]
+fn a_watch_that_has_lagged_keeps_nothing_of_a_restore() {
+    let (mut observed, mut empty) = (Observed::in_memory(), Vec::new());
+    observed.store.save(&mut empty).unwrap();
+    let versions = [1, 2, 3].map(|id| observed.write(id, UNREAD));
+    let mut stalled = observed.store.watch(Watch::everything());
+    observed.store.restore(&*empty).unwrap();
+    (0..1_024).for_each(|_| _ = observed.write(1, 1));
+
+    assert_eq!(observed.store.unread_bytes(), Some(0));
+    assert!(observed.kept() <= HISTORY);
+    let resume_from = versions[2];
+    let lag = NoBatch::Ended(WatchEnd::Lagged { resume_from });
+    assert_eq!(stalled.try_recv().err(), Some(lag));
 }
 
 /// The task of a watcher cannot run between them.
@@ -245,7 +264,28 @@ fn a_follow_that_has_lagged_reads_the_log_only_without_the_limit() {
         let mut follow = observed.store.follow(watch);
         follow.recv().unwrap();
         (0..10).for_each(|_| _ = observed.write(1, 10 * KIB));
-        let [_, next] = [(); 2].map(|()| follow.recv().unwrap());
-        assert_eq!(matches!(next, Followed::Snapshot(_)), has_quota);
+        let is_snapshot = |_| matches!(follow.recv().unwrap(), Followed::Snapshot(_));
+        assert_eq!((0..10).any(is_snapshot), has_quota);
     }
+}
+
+/// A receiver could get snapshots without end, and nothing said why.
+#[test]
+fn a_follow_that_gets_a_snapshot_instead_of_the_log_warns_once() {
+    let warnings = |adapt: fn(Follow<Notes>) -> Follow<Notes>, writes| {
+        let (mut observed, log) = (Observed::in_memory(), NamedTempFile::new().unwrap());
+        let mut follow = adapt(observed.store.follow(Watch::everything()));
+        let logger = tracing_subscriber::fmt().with_writer(Arc::new(log.reopen().unwrap()));
+        tracing::subscriber::with_default(logger.finish(), || {
+            for _ in 0..3 {
+                follow.recv().unwrap();
+                (0..writes).for_each(|_| _ = observed.write(1, 10 * KIB));
+            }
+        });
+        let log = fs::read_to_string(log).unwrap();
+        log.matches("history_bytes_max").count()
+    };
+    assert_eq!(warnings(|it| it, 30), 1);
+    assert_eq!(warnings(|it| it, 2), 0);
+    assert_eq!(warnings(Follow::memory_only, 30), 0);
 }

@@ -273,6 +273,21 @@ fn shedding_empties_the_buffers_that_are_behind_and_reports_where_to_resume() {
     assert_recv!(exempt, 10, ["a"]);
 }
 
+#[test]
+fn a_publisher_can_empty_the_buffers_that_have_lagged_in_its_publication() {
+    let queue = Queue::new();
+    let [lagging, roomy] = [2, 9].map(|room| queue.subscribe([1], capacity(room).sheddable()));
+    let exempt = queue.subscribe([1], capacity(2));
+    publish(&queue, 10, [event("a", [1])]);
+    assert_recv!(lagging, 10, ["a"]);
+    for at in [20, 30, 40] {
+        let delivered = queue.deliver(Position::new(at), [event("b", [1])]);
+        delivered.unwrap().shed_lagged();
+    }
+    assert_lagged!(lagging, 10);
+    assert_eq!((roomy.len(), exempt.len()), (4, 2));
+}
+
 /// A predicate's `Drop` may take the publisher's locks.
 #[test]
 fn a_visit_drops_no_predicate_before_its_result() {

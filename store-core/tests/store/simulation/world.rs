@@ -19,6 +19,7 @@ use crate::simulation::operation::Operation;
 use crate::simulation::quota::{QUOTAS, Size};
 use crate::simulation::report::Report;
 use crate::simulation::stalled::{Stalled, UNREAD_BYTES_MAX};
+use crate::simulation::state::Scope;
 use crate::simulation::watcher::{Watcher, random_scope};
 
 const MEMBERS: usize = 3;
@@ -154,8 +155,8 @@ impl World {
                 if quota.is_none() {
                     self.stalled[at] = Stalled::default();
                 }
-                for _ in 0..3 {
-                    self.stalled[at].add(&store, random_scope(&mut self.random));
+                for capacity in [None, None, Some(2)] {
+                    self.stalled[at].add(&store, random_scope(&mut self.random), capacity);
                 }
             }
             94..97 if self.store(at).is_some() => {
@@ -241,7 +242,8 @@ impl World {
         if let Some((bytes, digest, epoch)) = backup
             && epoch == store.view().epoch()
         {
-            // Restores an external backup in one transaction.
+            // Restores an external backup in one transaction, beside a watcher that stalls.
+            self.stalled[at].add(&store, Scope::Everything, Some(1));
             if let Ok(version) = store.restore(&mut bytes.as_slice()) {
                 self.restores.push((version, digest));
             }

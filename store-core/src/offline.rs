@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use proposer::{DecodeError, LogPosition, Replica, RestoreError};
 
-pub use self::inspected::{DroppedFields, FindDropped, Recode, load_inspected};
+pub use self::inspected::{DroppedFields, FindDropped, Inspection, Recode, load_inspected};
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
 use crate::engine::Table;
 use crate::object::key::KeyBuf;
 use crate::object::query::Query;
-use crate::object::{self, Object, fnv, with_buffer};
+use crate::object::{self, Object, fnv, purpose, with_buffer};
 use crate::saved::unchecked::Unchecked;
 use crate::schema::changes::Changes;
 use crate::schema::tables::{AnyTable as _, Tables};
@@ -72,6 +72,13 @@ pub fn verify(saved: &mut dyn io::Read) -> Result<(), RestoreError> {
 #[must_use]
 pub fn messagepack_head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
     object::nesting::head(bytes)
+}
+
+/// Returns the size of the header, if the first `MessagePack` value is a stowed one.
+#[cfg(feature = "derive")]
+#[must_use]
+pub fn stowed_header(bytes: &[u8]) -> Option<usize> {
+    object::messagepack::extension::header_len(bytes)
 }
 
 /// Whether two encodings are equal, apart from the order of a `HashMap`.
@@ -145,15 +152,14 @@ pub fn encode_alike<O: Object>(one: &O, other: &O) -> bool {
 ///
 /// # Errors
 /// If a stowed value cannot be read.
-#[cfg(feature = "derive")]
 pub fn renewed<O: Object>(object: &O) -> Result<Option<O>, DecodeError> {
     with_buffer(|bytes| {
-        let has_changed = object::messagepack::purpose::renewing(|| object.encode(bytes))?;
+        let has_changed = purpose::renewing(|| object.encode(bytes))?;
         has_changed.then(|| decode(bytes)).transpose()
     })
 }
 
-/// Returns a hash that changes with each edit. Exports contain it.
+/// Returns a hash that changes with each edit. Exports contain it, so it must never change: a stowed value counts with its bytes.
 pub fn fingerprint<O: Object>(object: &O) -> u64 {
     let hash = with_buffer(|bytes| {
         object.encode(bytes);

@@ -6,6 +6,7 @@ use std::io::Write;
 use store_core::{Schema, offline};
 
 use crate::Result;
+use crate::fields::ON_MODIFY;
 use crate::format::list_dropped;
 use crate::progress::Progress;
 use crate::source::{Files, Source};
@@ -53,7 +54,7 @@ fn describe<S: Schema>(
         state,
         origin,
         dropped,
-    } = &files.read(None, &progress)?;
+    } = &files.read(None, ON_MODIFY, &progress)?;
     let memory = resident_kib().zip(before);
     progress.show("checking the objects");
     let (version, digest) = (state.version(), state.digest());

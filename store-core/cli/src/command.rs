@@ -7,6 +7,7 @@ use clap::Parser;
 use proposer::{JournalOptions, Key, Version};
 use store_core::Schema;
 
+use crate::fields::ON_LOAD;
 use crate::progress::Progress;
 use crate::source::Files;
 use crate::tables::Table;
@@ -103,7 +104,8 @@ impl DataCommand {
                     .as_deref()
                     .map(|name| Table::find(&tables, name))
                     .transpose()?;
-                let source = Files::open(source, key)?.read(at.map(Version::new), &progress)?;
+                let source =
+                    Files::open(source, key)?.read(at.map(Version::new), ON_LOAD, &progress)?;
                 export::run(&source, &tables, only, out, &progress)
             }
             Self::Import {

@@ -10,14 +10,28 @@ mod messagepack;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 
-use store_core::offline::{self, Recode};
+use store_core::offline::{self, Inspection, Recode};
 
 use crate::Result;
 
 /// A path shows at most this many characters of each name.
 const NAME_CHARS_MAX: usize = 60;
 
+/// Finds the fields that are lost when a program loads an object. An export and a restore keep the bytes of a stowed value.
+pub(crate) const ON_LOAD: Inspection = Inspection {
+    find: dropped_from_record,
+    includes_stowed: false,
+};
+
+/// Also finds the fields that are lost when the program modifies a stowed value.
+pub(crate) const ON_MODIFY: Inspection = Inspection {
+    includes_stowed: true,
+    ..ON_LOAD
+};
+
 /// A field, or an item of a list that has further parts. It follows its parent in the list of an object's parts.
+///
+/// A stowed value is like a list whose only item is the content.
 struct Part<'a> {
     parent: Option<usize>,
     step: Step<'a>,
@@ -33,15 +47,11 @@ enum Step<'a> {
 }
 
 /// Returns the paths of the fields that `stored` has, and loses on its way to `kept`. A field without a value loses nothing.
-pub(crate) fn dropped_from_record(
-    stored: &[u8],
-    kept: &[u8],
-    recode: Recode<'_>,
-) -> BTreeSet<String> {
+fn dropped_from_record(stored: &[u8], kept: &[u8], recode: Recode<'_>) -> BTreeSet<String> {
     let experiment = Experiment {
         given: stored,
         parts: &messagepack::parts(stored),
-        other_value: b"\xa2\0?",
+        replace: messagepack::with_other_values,
         is_same: &|bytes| recode(bytes).is_some_and(|it| offline::are_equal_bytes(&it, kept)),
     };
     experiment.dropped(&messagepack::parts(kept))
@@ -62,7 +72,7 @@ pub(crate) fn check_json(given: &[u8], kept: &[u8], is_same: &dyn Fn(&[u8]) -> b
     let experiment = Experiment {
         given,
         parts,
-        other_value: br#""\u0000?""#,
+        replace: json::with_other_values,
         is_same,
     };
     match experiment.dropped(&json::parts(kept)?).first() {
@@ -77,8 +87,8 @@ pub(crate) fn check_json(given: &[u8], kept: &[u8], is_same: &dyn Fn(&[u8]) -> b
 struct Experiment<'a> {
     given: &'a [u8],
     parts: &'a [Part<'a>],
-    /// An encoded text. A known field either refuses it, or changes.
-    other_value: &'a [u8],
+    /// Puts a text into some of the parts, which must ascend and not overlap. A known field either refuses it, or changes.
+    replace: fn(&[u8], &[Part<'_>], &[usize]) -> Vec<u8>,
     is_same: &'a dyn Fn(&[u8]) -> bool,
 }
 
@@ -123,17 +133,9 @@ impl Experiment<'_> {
 
     /// Usually all suspects are dropped, which one experiment shows. Otherwise it tries each half.
     fn find_dropped(&self, suspects: &[usize], dropped: &mut BTreeSet<usize>) {
-        let (mut changed, mut end) = (Vec::with_capacity(self.given.len()), 0);
-        for value in suspects.iter().map(|at| &self.parts[*at].value) {
-            changed.extend(&self.given[end..value.start]);
-            changed.extend(self.other_value);
-            end = value.end;
-        }
-        changed.extend(&self.given[end..]);
-        if (self.is_same)(&changed) {
+        if (self.is_same)(&(self.replace)(self.given, self.parts, suspects)) {
             dropped.extend(suspects);
         } else if suspects.len() > 1 {
-            drop(changed);
             let (first, second) = suspects.split_at(suspects.len() / 2);
             self.find_dropped(first, dropped);
             self.find_dropped(second, dropped);

@@ -3,13 +3,12 @@
 use std::io::BufReader;
 use std::path::Path;
 
-use proposer::erased::{Decode, Replica};
+use proposer::erased::Replica;
 use proposer::log::StoppedDir;
 use proposer::{Key, RestoreError, StartError, Version, backup};
-use store_core::offline::{self, DroppedFields};
+use store_core::offline::{DroppedFields, Inspection, load_inspected};
 use store_core::{Schema, Snapshot};
 
-use crate::fields::dropped_from_record;
 use crate::progress::Progress;
 use crate::{Result, input};
 
@@ -49,39 +48,42 @@ impl<'a> Files<'a> {
     pub(crate) fn read<S: Schema>(
         &self,
         at: Option<Version>,
+        inspection: Inspection,
         progress: &Progress,
     ) -> Result<Source<S>> {
         progress.show("reading the source");
         let mut journal = None;
-        let (mut origin, mut state, mut dropped) = load::<S>(|replica, decode| {
-            let Some(dir) = &self.dir else {
-                return self.read_backup(replica);
-            };
-            #[cfg(feature = "raft")]
-            if let Some((oldest, left_out)) =
-                proposer_raft::replay_stopped(dir, replica, decode, at)?
-            {
-                return Ok(Origin::new("member", oldest, Some(left_out)));
-            }
-            journal = Some(dir);
-            Ok(Origin::new(
-                "journal",
-                dir.replay_journal(replica, decode, at)?,
-                None,
-            ))
-        });
+        let (mut origin, mut state, mut dropped) =
+            load_inspected::<S, Replayed>(inspection, |replica, decode| {
+                let Some(dir) = &self.dir else {
+                    return self.read_backup(replica);
+                };
+                #[cfg(feature = "raft")]
+                if let Some((oldest, left_out)) =
+                    proposer_raft::replay_stopped(dir, replica, decode, at)?
+                {
+                    return Ok(Origin::new("member", oldest, Some(left_out)));
+                }
+                journal = Some(dir);
+                Ok(Origin::new(
+                    "journal",
+                    dir.replay_journal(replica, decode, at)?,
+                    None,
+                ))
+            });
         if let (Some(dir), Err(damage)) = (journal, &origin)
             && damage.is_damage()
         {
             drop(state);
             let salvaged;
-            (salvaged, state, dropped) = load::<S>(|replica, decode| {
-                Ok(Origin::new(
-                    "journal",
-                    dir.salvage_journal(replica, decode, at)?,
-                    None,
-                ))
-            });
+            (salvaged, state, dropped) =
+                load_inspected::<S, Replayed>(inspection, |replica, decode| {
+                    Ok(Origin::new(
+                        "journal",
+                        dir.salvage_journal(replica, decode, at)?,
+                        None,
+                    ))
+                });
             let salvaged = salvaged.map_err(|error| advise(&error, Version::ZERO))?;
             // Without `--at`, nobody may take the result for the whole state.
             if at.is_some_and(|at| at <= state.version()) {
@@ -132,12 +134,6 @@ impl Origin {
             left_out,
         }
     }
-}
-
-fn load<S: Schema>(
-    read: impl FnOnce(&Replica, Decode) -> Replayed,
-) -> (Replayed, Snapshot<S>, DroppedFields) {
-    offline::load_inspected(dropped_from_record, read)
 }
 
 fn advise(error: &StartError, reached: Version) -> String {

@@ -41,7 +41,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// If no majority agrees on a table, all members differ, and the error advises no replacement.
 ///
 /// Only members that declare the same `release` are compared, so **change it whenever a table changes.** A member is also left out if it does
-/// not run this task, cannot be reached, or is more than three seconds behind. The next comparison then begins sooner.
+/// not run this task, cannot be reached, or is more than three seconds behind. The next comparison then begins sooner. A member with version
+/// 0.2.12 of this crate is left out, too.
 ///
 /// Equal objects must have equal [digests](store_core::Digest), so a `HashSet` in a nested struct causes false alarms.
 ///
@@ -115,13 +116,21 @@ async fn compare(cluster: &dyn Cluster, own: &Participant, release: &str) -> boo
     let reachable = stats.members.iter().filter(|member| member.is_in_contact);
     let reachable = reachable.map(|member| member.id).collect();
     let (mut begun, mut version, mut expected) = (Vec::new(), 0, stats.members.len());
-    for (member, answer) in ask_all(reachable, Request::Begin { asker, release }, STEP_TIME).await {
+    let begin = Request::Begin {
+        asker,
+        release,
+        opens_stowed: true,
+    };
+    for (member, answer) in ask_all(reachable, begin, STEP_TIME).await {
         match answer {
-            Some(Answer::Begun { version: theirs }) => {
+            Some(Answer::Begun {
+                version: theirs,
+                opens_stowed: true,
+            }) => {
                 begun.push(member);
                 version = version.max(theirs);
             }
-            Some(Answer::OtherRelease) => expected -= 1,
+            Some(Answer::OtherRelease | Answer::Begun { .. }) => expected -= 1,
             _ => {}
         }
     }

@@ -8,6 +8,7 @@ use rmpv::Value;
 use serde::Deserializer;
 use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Error as _, IntoDeserializer, Visitor};
+use store_core::messagepack::storing;
 use store_core::{DecodeError, KindDef, Schema};
 
 use crate::failure::{caught, text};
@@ -26,12 +27,12 @@ pub(crate) fn converting<S: Schema, T: DeserializeOwned>(
         let depth = 4 * rmpv::decode::MAX_DEPTH;
         let value = rmpv::decode::read_value_with_max_depth(&mut bytes, depth);
         let value = &value.map_err(|error| text(&error))?;
-        T::deserialize(Part {
+        let whole = Part {
             value,
             mark,
             convert,
-        })
-        .map_err(|error| text(&error))
+        };
+        storing(|| T::deserialize(whole)).map_err(|error| text(&error))
     })
 }
 

@@ -8,8 +8,7 @@ use std::sync::{Arc, Weak};
 
 use proposer::{DecodeError, Payload as _};
 
-#[cfg(feature = "derive")]
-use crate::object::messagepack::purpose::meets_stowed;
+use crate::object::purpose::meets_stowed;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};
@@ -152,10 +151,4 @@ fn try_encode<S: Schema>(slot: &Slot<S>) -> bool {
         *lock(slot) = Form::Encoded(bytes.into());
     }
     true
-}
-
-#[cfg(not(feature = "derive"))]
-fn meets_stowed(encode: impl FnOnce()) -> bool {
-    encode();
-    false
 }

@@ -4,6 +4,7 @@
 //! field has the same hashes, except beside a flattened field, where it is the entry of a map. Members of different releases compare the
 //! results, so they must never change.
 
+use std::any::type_name;
 use std::fmt::Error;
 
 use serde::ser::{
@@ -11,8 +12,8 @@ use serde::ser::{
     SerializeTupleStruct, SerializeTupleVariant, Serializer,
 };
 
-use crate::object::fnv;
-use crate::object::messagepack::purpose;
+use crate::object::messagepack::is_hashed;
+use crate::object::{fnv, purpose};
 
 type Hashed<T = u128> = Result<T, Error>;
 
@@ -168,6 +169,21 @@ impl Serializer for Hasher {
 
     fn serialize_struct_variant(self, _: &str, _: u32, variant: &str, _: usize) -> Hashed<Parts> {
         Ok(Parts::of_variant(variant))
+    }
+
+    /// Each digest decodes a stowed value anew, which gives a `HashSet` in it another order. So that order must not count.
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Hashed {
+        let is_unordered = purpose::is_within_stowed() && is_hashed(type_name::<I>());
+        let mut hash = 0;
+        for item in items {
+            let item = item.serialize(Self)?;
+            hash = if is_unordered {
+                pair(0, item).wrapping_add(hash)
+            } else {
+                pair(hash, item)
+            };
+        }
+        Ok(hash)
     }
 
     /// Like `MessagePack`, so that types show the values that are stored.

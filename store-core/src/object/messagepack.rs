@@ -12,9 +12,8 @@
 //! Use a `BTreeMap` or `BTreeSet` where you would use a `HashMap` or `HashSet`, whose order differs between processes. Otherwise equal
 //! replicas store different bytes, and with a `HashSet` they also have different [digests](crate::Digest).
 
-pub(super) mod extension;
+pub(crate) mod extension;
 mod flattened;
-pub(crate) mod purpose;
 pub mod readable;
 mod style;
 mod survival;
@@ -25,9 +24,10 @@ use proposer::DecodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub(super) use self::style::is_hashed;
 use self::style::{Form, Style};
-pub(super) use self::survival::encode_sorted;
 pub use self::survival::{check_decoded, encode_message};
+pub(super) use self::survival::{encode_canonical, encode_sorted};
 use crate::object::Object;
 #[doc(hidden)]
 pub use crate::object::content_hash::content_hash;
@@ -37,6 +37,8 @@ pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
 #[doc(hidden)]
 pub use crate::object::plain::{NotPlain, Plain, Probe};
+#[doc(hidden)]
+pub use crate::object::purpose::storing;
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 
@@ -82,7 +84,7 @@ fn write_named(
     out: &mut impl io::Write,
     value: &impl Serialize,
 ) -> Result<(), rmp_serde::encode::Error> {
-    purpose::storing(|| rmp_serde::encode::write_named(out, value))
+    storing(|| rmp_serde::encode::write_named(out, value))
 }
 
 /// Returns the size of an encoded value.
@@ -136,9 +138,16 @@ pub fn encoded_len(object: &impl Serialize) -> usize {
 
 /// Decodes a value in the compact or the [`readable`] encoding.
 ///
+/// It does not check the [`Stowed`](crate::Stowed) values in it. For the input of a client, use `rmp_serde`, with which they are checked.
+///
 /// # Errors
 /// If the bytes are not an encoded object, or a field is missing that has no default.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+    storing(|| decode_as_is(bytes))
+}
+
+/// Like [`decode`], but leaves the [purpose](crate::object::purpose) as it is.
+pub(super) fn decode_as_is<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     let readable = bytes.strip_prefix(&[READABLE]);
     let mut decoder = rmp_serde::Deserializer::from_read_ref(readable.unwrap_or(bytes));
     decoder.set_max_depth(DEPTH_ALLOWED.get() + 1);

@@ -20,6 +20,7 @@ pub(crate) mod order;
 mod plain;
 pub(crate) mod point_in_time;
 pub(crate) mod primary_key;
+pub(crate) mod purpose;
 pub(crate) mod query;
 pub(crate) mod reference;
 mod std_keys;

@@ -114,8 +114,12 @@ fn depth_if_deep(bytes: &[u8]) -> Option<usize> {
     if openings(bytes) < SHALLOW {
         return None;
     }
-    let value = bytes.strip_prefix(&[READABLE]).unwrap_or(bytes);
-    Some(Nesting::default().depth(value)).filter(|depth| *depth > SHALLOW)
+    Some(depth_of(bytes)).filter(|depth| *depth > SHALLOW)
+}
+
+/// Returns the depth of a value in either encoding.
+pub(super) fn depth_of(bytes: &[u8]) -> usize {
+    Nesting::default().depth(bytes.strip_prefix(&[READABLE]).unwrap_or(bytes))
 }
 
 /// Counts the bytes that could begin a list or a map.

@@ -1,11 +1,11 @@
 //! A field that stays encoded in memory.
 
 mod forms;
+mod input;
 
 use std::any::type_name;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use proposer::DecodeError;
@@ -14,12 +14,14 @@ use serde::de::DeserializeOwned;
 
 use crate::object::error::WriteError;
 use crate::object::messagepack::{decode, encode_sorted, with_stack_for};
+use crate::object::purpose::{self, Purpose};
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
+use crate::wait::panics::caught;
 
 /// A field that holds a `T` as its encoding, which takes a fraction of the memory of a large struct.
 ///
-/// The store only copies and hashes the bytes, and a clone shares them. Your program makes, reads and modifies the value explicitly. JSON
-/// and `Debug` show the `T`. [Large objects](crate::guides::large_objects) says when to use it, and what it cannot do.
+/// A write only copies the bytes, and a clone shares them. Your program makes, reads and modifies the value explicitly. JSON, `Debug` and
+/// digests show the `T`. [Large objects](crate::guides::large_objects) says when to use it, and what it cannot do.
 ///
 /// ```
 /// # use store_core::Stowed;
@@ -29,10 +31,18 @@ use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
 /// # Ok::<_, store_core::StowError>(())
 /// ```
 ///
-/// Two values are equal if their bytes are. So a value differs from the same `T` that a release with other fields has stowed.
+/// Two values are equal if they decode to the same `T`, as serde shows it. The order of a map's entries does not count. So `==` decodes
+/// both values unless their bytes are the same, and `Hash` always decodes.
 pub struct Stowed<T> {
-    bytes: Arc<[u8]>,
-    of: PhantomData<fn() -> T>,
+    content: Content<T>,
+    /// [`forms::canonical`], because `PartialEq` and `Hash` have no bounds on `T`.
+    canonical: fn(&[u8]) -> Vec<u8>,
+}
+
+enum Content<T> {
+    Encoded(Arc<[u8]>),
+    /// The default of a `T` that refuses its own default. A program may still build on it, as on a plain field.
+    Default(fn() -> T),
 }
 
 /// Why a [`Stowed`] value cannot be made or read.
@@ -71,8 +81,9 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
     /// If it cannot be encoded or decoded, has more than 1 023 levels, or changes with every round trip.
     pub fn new(value: &T) -> Result<Self, StowError> {
         let of = type_name::<T>();
-        let bytes = settled(value).map_err(|cause| StowError::Unwritable { of, cause })?;
-        Ok(Self::of(bytes.into()))
+        let bytes = purpose::with(Purpose::Storing, || caught(|| settled(value)));
+        let bytes = bytes.map_err(|cause| StowError::Unwritable { of, cause })?;
+        Ok(Self::of(Content::Encoded(bytes.into())))
     }
 
     /// Decodes the value. Nothing is cached, so keep the result if you need it twice.
@@ -81,7 +92,8 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
     /// If another release has written a value that is no `T` in this one.
     pub fn get(&self) -> Result<T, StowError> {
         let of = type_name::<T>();
-        read(&self.bytes).map_err(|cause| StowError::Unreadable { of, cause })
+        let value = self.content.get();
+        value.map_err(|cause| StowError::Unreadable { of, cause })
     }
 
     /// Decodes the value, changes it, and stows it again. Returns the result of `change`. Fields that `T` does not know are lost.
@@ -94,19 +106,38 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
         *self = Self::new(&value)?;
         Ok(result)
     }
+
+    const fn of(content: Content<T>) -> Self {
+        let canonical = forms::canonical::<T>;
+        Self { content, canonical }
+    }
 }
 
 impl<T> Stowed<T> {
-    const fn of(bytes: Arc<[u8]>) -> Self {
-        Self {
-            bytes,
-            of: PhantomData,
+    /// No encoded value is empty, so the empty slice stands for the default.
+    fn bytes(&self) -> &[u8] {
+        match &self.content {
+            Content::Encoded(bytes) => bytes,
+            Content::Default(_) => &[],
+        }
+    }
+
+    fn canonical(&self) -> Vec<u8> {
+        (self.canonical)(self.bytes())
+    }
+}
+
+impl<T: DeserializeOwned + Send> Content<T> {
+    fn get(&self) -> Result<T, DecodeError> {
+        match self {
+            Self::Encoded(bytes) => read(bytes),
+            Self::Default(make) => Ok(make()),
         }
     }
 }
 
 fn read<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, DecodeError> {
-    with_stack_for(bytes, || decode(bytes))
+    caught(|| with_stack_for(bytes, || decode(bytes)))
 }
 
 /// Encodes and decodes a value until it no longer changes.
@@ -127,13 +158,17 @@ fn settled<T: Serialize + DeserializeOwned + Send>(value: &T) -> Result<Vec<u8>,
 
 impl<T> Clone for Stowed<T> {
     fn clone(&self) -> Self {
-        Self::of(Arc::clone(&self.bytes))
+        let content = match &self.content {
+            Content::Encoded(bytes) => Content::Encoded(Arc::clone(bytes)),
+            Content::Default(make) => Content::Default(*make),
+        };
+        Self { content, ..*self }
     }
 }
 
 impl<T> PartialEq for Stowed<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.bytes == other.bytes
+        self.bytes() == other.bytes() || self.canonical() == other.canonical()
     }
 }
 
@@ -141,22 +176,22 @@ impl<T> Eq for Stowed<T> {}
 
 impl<T> Hash for Stowed<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.bytes.hash(state);
+        self.canonical().hash(state);
     }
 }
 
-/// Panics if the default value of `T` cannot be stowed.
+/// If the default value of `T` cannot be stowed, it can still be read and modified, and the store refuses an object that has it.
 impl<T: Default + Serialize + DeserializeOwned + Send> Default for Stowed<T> {
     fn default() -> Self {
-        Self::new(&T::default()).unwrap_or_else(|error| panic!("{error}"))
+        Self::new(&T::default()).unwrap_or_else(|_| Self::of(Content::Default(T::default)))
     }
 }
 
 impl<T: fmt::Debug + DeserializeOwned + Send> fmt::Debug for Stowed<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match read::<T>(&self.bytes) {
+        match self.content.get() {
             Ok(value) => value.fmt(f),
-            Err(error) => write!(f, "<{} unreadable bytes: {error}>", self.bytes.len()),
+            Err(error) => write!(f, "<{} unreadable bytes: {error}>", self.bytes().len()),
         }
     }
 }

@@ -15,7 +15,7 @@ use proposer::{
 
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
-use crate::object::{distance, with_buffer};
+use crate::object::{distance, purpose, with_buffer};
 use crate::schema::changes::Changes;
 use crate::schema::codec::{self, Record};
 use crate::schema::event::Event;
@@ -29,23 +29,67 @@ pub type FindDropped = fn(&[u8], &[u8], Recode<'_>) -> BTreeSet<String>;
 /// The number of objects that have each dropped field, by `table.path`.
 pub type DroppedFields = BTreeMap<String, u64>;
 
+/// How to look for dropped fields.
+#[derive(Clone, Copy, Debug)]
+pub struct Inspection {
+    /// Finds them in one object.
+    pub find: FindDropped,
+    /// Whether to look into stowed values, which lose a field only when they are modified.
+    pub includes_stowed: bool,
+}
+
+impl Inspection {
+    /// Returns the paths of the fields that an object has lost of its stored bytes, each with the name of the table before it.
+    fn dropped<S: Schema>(self, object: &S::Any, stored: &[u8]) -> BTreeSet<String> {
+        let kind = kind_of::<S>(object);
+        let encode = |object: &S::Any| {
+            let mut bytes = Vec::new();
+            if self.includes_stowed {
+                // A value that cannot be read keeps its bytes.
+                _ = purpose::renewing(|| (kind.encode)(object, &mut bytes));
+            } else {
+                (kind.encode)(object, &mut bytes);
+            }
+            bytes
+        };
+        let kept = encode(object);
+        if distance(&kept, stored) == 0 {
+            return BTreeSet::new();
+        }
+        let recode = |bytes: &[u8]| Some(encode(&(kind.decode)(kind.format, bytes).ok()?));
+        let paths = (self.find)(stored, &kept, &recode).into_iter();
+        paths.map(|it| format!("{}.{it}", kind.table())).collect()
+    }
+
+    /// Like [`Inspection::dropped`], for a record of any table and format.
+    pub(crate) fn dropped_from<S: Schema>(
+        self,
+        object: &S::Any,
+        record: &Record<'_>,
+    ) -> BTreeSet<String> {
+        if !counts::<S>(object, record) {
+            return BTreeSet::new();
+        }
+        self.dropped::<S>(object, record.body)
+    }
+}
+
 /// Like [`load`](super::load), but also returns the dropped fields. `read` must decode payloads with the function that it gets.
 pub fn load_inspected<S: Schema, T>(
-    find: FindDropped,
+    inspection: Inspection,
     read: impl FnOnce(&erased::Replica, Decode) -> T,
 ) -> (T, Snapshot<S>, DroppedFields) {
     let inspector = Arc::new(Inspector::<S> {
         state: StoreState::new(StoreOptions::default()),
-        find,
+        inspection,
         found: Mutex::default(),
     });
     let replica = erased::replica::<Logged<S>>(inspector.clone());
     let result = read(&*replica, PayloadType::of::<Logged<S>>().decode);
     let mut dropped = DroppedFields::new();
-    for ((ordinal, _), paths) in &lock(&inspector.found).by_object {
+    for paths in lock(&inspector.found).by_object.values() {
         for path in &**paths {
-            let table = S::kinds()[*ordinal].table();
-            *dropped.entry(format!("{table}.{path}")).or_default() += 1;
+            *dropped.entry(path.clone()).or_default() += 1;
         }
     }
     (result, inspector.state.snapshot(), dropped)
@@ -53,7 +97,7 @@ pub fn load_inspected<S: Schema, T>(
 
 struct Inspector<S: Schema> {
     state: StoreState<S>,
-    find: FindDropped,
+    inspection: Inspection,
     found: Mutex<Found>,
 }
 
@@ -65,7 +109,7 @@ struct Found {
     shared: BTreeSet<Arc<BTreeSet<String>>>,
 }
 
-/// The changes of a transaction. A change has its stored bytes if its object does not reproduce them.
+/// The changes of a transaction. A change has its stored bytes if its object may have dropped a field of them.
 struct Logged<S: Schema>(Changes<S>, Arc<[Option<Box<[u8]>>]>);
 
 fn lock(found: &Mutex<Found>) -> MutexGuard<'_, Found> {
@@ -76,35 +120,31 @@ fn id_of<S: Schema>(object: &S::Any) -> (usize, Vec<u8>) {
     (object.ordinal(), (kind_of::<S>(object).key)(object))
 }
 
-/// Whether an object may have dropped a field of its record.
-fn differs<S: Schema>(object: &S::Any, record: &Record<'_>) -> bool {
+/// Whether serde has decoded an object straight from its record.
+fn counts<S: Schema>(object: &S::Any, record: &Record<'_>) -> bool {
     let kind = kind_of::<S>(object);
-    kind.is_derived
-        && record.format == kind.format
+    kind.is_derived && record.format == kind.format
+}
+
+/// Whether any inspection may find a dropped field in a record.
+fn is_suspect<S: Schema>(object: &S::Any, record: &Record<'_>) -> bool {
+    counts::<S>(object, record)
         && with_buffer(|kept| {
-            (kind.encode)(object, kept);
-            distance(kept, record.body) > 0
+            purpose::meets_stowed(|| (kind_of::<S>(object).encode)(object, kept))
+                || distance(kept, record.body) > 0
         })
 }
 
-impl<S: Schema> Inspector<S> {
-    fn inspect(&self, object: &S::Any, stored: &[u8], found: &Mutex<Found>) {
-        let kind = kind_of::<S>(object);
-        let encode = |object: &S::Any| {
-            let mut bytes = Vec::new();
-            (kind.encode)(object, &mut bytes);
-            bytes
-        };
-        let recode = |bytes: &[u8]| Some(encode(&(kind.decode)(kind.format, bytes).ok()?));
-        let paths = Arc::new((self.find)(stored, &encode(object), &recode));
-        if !paths.is_empty() {
-            let (id, mut found) = (id_of::<S>(object), lock(found));
-            let paths = found.shared.get(&paths).cloned().unwrap_or(paths);
-            found.shared.insert(Arc::clone(&paths));
-            found.by_object.insert(id, paths);
-        }
+fn note<S: Schema>(found: &Mutex<Found>, object: &S::Any, paths: BTreeSet<String>) {
+    if !paths.is_empty() {
+        let (id, paths, mut found) = (id_of::<S>(object), Arc::new(paths), lock(found));
+        let paths = found.shared.get(&paths).cloned().unwrap_or(paths);
+        found.shared.insert(Arc::clone(&paths));
+        found.by_object.insert(id, paths);
     }
+}
 
+impl<S: Schema> Inspector<S> {
     /// Inspects the changes of a proposal, and returns it as the store knows it.
     fn pass(&self, proposal: Proposal<Logged<S>>) -> Proposal<Changes<S>> {
         let Proposal { id, epoch, payload } = proposal;
@@ -118,7 +158,7 @@ impl<S: Schema> Inspector<S> {
             if let (Event::Created(new) | Event::Updated { new, .. }, Some(stored)) =
                 (change, stored)
             {
-                self.inspect(new, stored, &self.found);
+                note::<S>(&self.found, new, self.inspection.dropped::<S>(new, stored));
             }
         }
         Proposal { id, epoch, payload }
@@ -137,9 +177,11 @@ impl<S: Schema> Replica<Logged<S>> for Inspector<S> {
     fn restore(&self, from: &mut dyn io::Read) -> Result<LogPosition, RestoreError> {
         let found = Mutex::default();
         let position = self.state.restore_inspected(from, &|object, record| {
-            if differs::<S>(object, record) {
-                self.inspect(object, record.body, &found);
-            }
+            note::<S>(
+                &found,
+                object,
+                self.inspection.dropped_from::<S>(object, record),
+            );
         })?;
         *lock(&self.found) = mem::take(&mut *lock(&found));
         Ok(position)
@@ -182,7 +224,7 @@ impl<S: Schema> Payload for Logged<S> {
         let changes = Changes::<S>::decode_unchecked(bytes)?;
         let records = changes.iter().zip(codec::records(&changes, bytes));
         let stored = records.map(|(change, record)| {
-            let record = record.filter(|record| differs::<S>(change.object(), record))?;
+            let record = record.filter(|record| is_suspect::<S>(change.object(), record))?;
             Some(record.body.into())
         });
         let stored = stored.collect();

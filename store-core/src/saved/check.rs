@@ -10,6 +10,7 @@ use crate::saved::digest::Digest;
 use crate::saved::load;
 use crate::saved::loaded::Keep;
 use crate::saved::progress::Tell;
+use crate::schema::codec::Record;
 use crate::schema::tables::Tables;
 use crate::schema::{Schema, read_back};
 use crate::view::snapshot::{Root, Snapshot};
@@ -80,7 +81,8 @@ pub fn check_backup<S: Schema>(
     mut from: impl Read,
     key: Option<&Key>,
 ) -> Result<BackupReport, RestoreError> {
-    let (state, is_encrypted) = read_backup::<S>(&mut from, key, &Some, &mut |_| {})?;
+    let (state, is_encrypted) =
+        read_backup::<S>(&mut from, key, &|object, _| Some(object), &mut |_| {})?;
     Ok(BackupReport::of(
         &Snapshot::new(Arc::new(state)),
         is_encrypted,
@@ -91,11 +93,11 @@ pub fn check_backup<S: Schema>(
 pub(crate) fn read_backup<S: Schema>(
     from: &mut dyn Read,
     key: Option<&Key>,
-    keep: &(dyn Fn(S::Any) -> Option<S::Any> + Sync),
+    keep: &(dyn Fn(S::Any, Option<&Record<'_>>) -> Option<S::Any> + Sync),
     tell: Tell<'_>,
 ) -> Result<(Root<S>, bool), RestoreError> {
     backup::read(from, key, |saved| {
-        let keep: Keep<'_, S> = &|object, _| as_logged::<S>(&object).map(keep);
+        let keep: Keep<'_, S> = &|object, record| Ok(keep(as_logged::<S>(&object)?, record));
         let (position, tables) = load::<S>(saved, tell, keep, Tables::filled)?;
         Ok(Root { position, tables })
     })

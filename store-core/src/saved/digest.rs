@@ -5,6 +5,7 @@ use std::fmt;
 use crate::engine::Share;
 use crate::object::fnv;
 use crate::object::key::KeyBuf;
+use crate::object::purpose::{self, Purpose};
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
 use crate::schema::{Schema, kind_of};
@@ -18,7 +19,7 @@ use crate::watch::subscription::EventBatch;
 ///
 /// Two releases of your program have the same digest as long as they store the same names and values. The order of tables, fields and
 /// variants does not count, and neither does an empty table, or a field that is `None`, zero, false or empty. For a table that you encode
-/// by hand, its bytes count. There are two exceptions:
+/// by hand, its bytes count. A stowed field counts like a plain one, or with its bytes if it cannot be decoded. There are two exceptions:
 ///
 /// - serde presents a struct with a `#[serde(flatten)]` field as a map, whose empty entries count. So any new field of such a struct, or of
 ///   the flattened one, changes the digest, unless `skip_serializing_if` leaves it out.
@@ -71,8 +72,8 @@ impl<S: Schema> Snapshot<S> {
     /// its text is `no state`.
     ///
     /// # Complexity
-    /// Encodes every object of each table that has changed since the last digest. The digest of a table is cached, and
-    /// shared by all snapshots with the same content. Transactions pay nothing for it.
+    /// Encodes every object of each table that has changed since the last digest, and decodes its stowed values. The digest of a table is
+    /// cached, and shared by all snapshots with the same content. Transactions pay nothing for it.
     #[must_use]
     pub fn digest(&self) -> Digest {
         Digest {
@@ -95,6 +96,25 @@ impl<S: Schema> Snapshot<S> {
             *sum = sum.wrapping_add(hash_change(event, &mut form)?);
         }
         Some(S::kinds().iter().map(KindDef::table).zip(sums).collect())
+    }
+
+    /// For `store-service`: whether the state or these further transactions have a stowed value. Encodes every object.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn meets_stowed(&self, transactions: &[EventBatch<S>]) -> bool {
+        let mut form = Vec::new();
+        let mut encode = |object: &S::Any| {
+            form.clear();
+            (kind_of::<S>(object).encode)(object, &mut form);
+        };
+        purpose::meets_stowed(|| {
+            for kind in S::kinds() {
+                (kind.scan)(self.tables().0, Share::ALL, &mut |object| encode(&object));
+            }
+            for event in transactions.iter().flatten() {
+                encode(event.object());
+            }
+        })
     }
 
     fn table_sums(&self) -> impl Iterator<Item = u128> {
@@ -128,18 +148,19 @@ fn hash_change<S: Schema>(event: &Event<S>, form: &mut Vec<u8>) -> Option<u128> 
 /// Returns the hash of an object and its kind. `form` is a buffer.
 fn hash_object<S: Schema>(object: &S::Any, form: &mut Vec<u8>) -> u128 {
     let kind = kind_of::<S>(object);
+    let encode = |form| purpose::with(Purpose::Comparing, || (kind.encode)(object, form));
     form.clear();
     if let Some(number) = S::DIGEST_ORDER
         .iter()
         .position(|table| *table == kind.table())
     {
         form.extend_from_slice(&(number as u64).to_le_bytes());
-        (kind.encode)(object, form);
+        encode(form);
     } else {
         form.extend_from_slice(KeyBuf::of(kind.table()).as_slice());
-        match (kind.content_hash)(object) {
+        match purpose::with(Purpose::Hashing, || (kind.content_hash)(object)) {
             Some(content) => form.extend_from_slice(&content.to_le_bytes()),
-            None => (kind.encode)(object, form),
+            None => encode(form),
         }
     }
     fnv::hash(form)

@@ -17,7 +17,7 @@ use crate::object::measurement::Measurement;
 use crate::object::meta::Meta;
 use crate::object::nesting::with_stack_for;
 use crate::object::reference::{Reference, References};
-use crate::object::{Object, kept, key_text, with_buffer};
+use crate::object::{Object, kept, key_text, purpose, with_buffer};
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
@@ -461,7 +461,7 @@ fn are_equal<O: Object>(one: &Arc<O>, other: &Arc<O>) -> bool {
 
 fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, DecodeError> {
     let read = |decode: &(dyn Fn() -> Result<O, DecodeError> + Sync)| {
-        let object = || Ok(O::wrap(Arc::new(decode()?)));
+        let object = || Ok(O::wrap(Arc::new(purpose::storing(decode)?)));
         caught(|| with_stack_for(bytes, object))
             .map_err(|cause| Unreadable::new(O::TABLE, O::KEY_FIELD, bytes, cause).into())
     };

@@ -13,10 +13,12 @@ use crate::commit::options::greatest_number;
 use crate::commit::quota::Intake;
 use crate::commit::write::WriteTx;
 use crate::object::error::{NO_STATE, TransactionError};
+use crate::offline::{DroppedFields, Inspection};
 use crate::saved::check::{as_logged, read_backup};
 use crate::saved::progress::{Progress, Tell};
 use crate::saved::{save, too_large};
 use crate::schema::changes::Changes;
+use crate::schema::codec::Record;
 use crate::schema::tables::Tables;
 use crate::schema::{AnyObject as _, Schema};
 use crate::store::Store;
@@ -24,6 +26,9 @@ use crate::view::read::Read as _;
 use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::pending::Committed;
 use crate::wait::sync::{Mutex, lock};
+
+/// A restore counts this many dropped fields at most. A path may contain the key of a map, so each object could add others.
+const DROPPED_PATHS_MAX: usize = 1_000;
 
 /// # Saving and restoring
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
@@ -106,17 +111,30 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         self.restore_backup(&mut from, Some(key), &mut |_| {})
     }
 
-    /// For `store-cli`: like [`Store::restore`], but shows the saved state to `confirm` first. Returns `None` if that declines.
+    /// For `store-cli`: like [`Store::restore`], but first shows `confirm` the saved state, and the fields that this program drops of it.
+    /// Returns `None` if that declines.
     #[doc(hidden)]
     pub fn restore_if(
         &self,
         from: &mut dyn Read,
         key: Option<Key>,
-        confirm: &mut dyn FnMut(&Snapshot<S>) -> bool,
+        inspection: Inspection,
+        confirm: &mut dyn FnMut(&Snapshot<S>, &DroppedFields) -> bool,
     ) -> Result<Option<Version>, RestoreStateError> {
-        let key = key.or_else(|| self.proposer().key());
-        let saved = Arc::new(self.read_saved(from, key.as_ref(), &mut |_| {})?);
-        let is_confirmed = confirm(&Snapshot::new(Arc::clone(&saved)));
+        let (key, dropped) = (
+            key.or_else(|| self.proposer().key()),
+            Mutex::new(DroppedFields::new()),
+        );
+        let inspect = |object: &S::Any, record: &Record<'_>| {
+            for path in inspection.dropped_from::<S>(object, record) {
+                let mut dropped = lock(&dropped);
+                if dropped.len() < DROPPED_PATHS_MAX || dropped.contains_key(&path) {
+                    *dropped.entry(path).or_default() += 1;
+                }
+            }
+        };
+        let saved = Arc::new(self.read_saved(from, key.as_ref(), &inspect, &mut |_| {})?);
+        let is_confirmed = confirm(&Snapshot::new(Arc::clone(&saved)), &lock(&dropped));
         is_confirmed.then(|| self.restore_saved(&saved)).transpose()
     }
 
@@ -126,7 +144,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         key: Option<&Key>,
         tell: Tell<'_>,
     ) -> Result<Version, RestoreStateError> {
-        self.restore_saved(&self.read_saved(from, key, tell)?)
+        self.restore_saved(&self.read_saved(from, key, &|_, _| {}, tell)?)
     }
 
     /// Returns a saved state, which shares its equal objects with the current state.
@@ -134,13 +152,15 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         &self,
         from: &mut dyn Read,
         key: Option<&Key>,
+        inspect: &(dyn Fn(&S::Any, &Record<'_>) + Sync),
         tell: Tell<'_>,
     ) -> Result<Root<S>, RestoreStateError> {
         let usage = self.shared().pipeline().usage();
         let intake = usage.and_then(Intake::<S>::new).map(Mutex::new);
         let view = self.view();
         let current = view.tables().0;
-        let keep = |object| {
+        let keep = |object, record: Option<&Record<'_>>| {
+            record.inspect(|record| inspect(&object, record));
             let object = current.deduplicate(object);
             let is_needed = intake.as_ref().is_none_or(|it| lock(it).admits(&object));
             is_needed.then_some(object)

@@ -260,7 +260,7 @@ fn the_prepared_bytes_are_the_encoding_of_the_changes() {
 }
 
 #[test]
-fn only_the_program_decodes_a_stowed_value() {
+fn only_the_program_and_a_digest_decode_a_stowed_value() {
     /// Other threads of a journal would not be counted, so this test drives the logs itself.
     fn work(work: impl FnOnce()) -> (usize, usize) {
         let decoded = DECODED.get();
@@ -295,9 +295,10 @@ fn only_the_program_decodes_a_stowed_value() {
         follower.pack_history(follower.view().version());
         follower.save(&mut saved).unwrap();
         logs[2].replica().restore(&mut saved.as_slice()).unwrap();
-        assert_eq!(leader.view().digest(), restored.view().digest());
     };
     assert_eq!(work(life), (0, 0));
+    assert_eq!(work(|| _ = leader.view().digest()), (2, 2));
+    assert_eq!(leader.view().digest(), restored.view().digest());
 }
 
 /// The first object of a table is always decoded.

@@ -36,6 +36,7 @@ mod own_proposer;
 mod packed_history;
 mod pages;
 mod pipeline;
+mod plain_and_stowed;
 mod queries;
 mod quota;
 mod read_back;

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::{IpAddr, Ipv4Addr};
-use std::panic::catch_unwind;
 use std::{fmt, fs};
 
 use proposer::Loopback;
@@ -10,7 +9,9 @@ use proposer::testing::{Random, for_each_seed};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use store_core::messagepack::{decode, encode_message};
-use store_core::{Kind, Meta, Object, Read as _, Store, StowError, Stowed, schema};
+use store_core::{
+    Digest, Kind, Meta, Object, Read as _, Schema, Store, StowError, Stowed, WriteError, schema,
+};
 
 use crate::awkward::Value;
 use crate::releases::run::{compact, open, read, write};
@@ -134,10 +135,12 @@ fn each_value_that_a_table_takes_is_stowed_and_then_no_longer_changes() {
         200,
         |seed| {
             let (value, refusal) = Value::random(&mut Random::new(seed));
-            // Some of the refused values panic in their encoder.
-            match catch_unwind(|| Stowed::new(&value)) {
-                Ok(Ok(stowed)) => assert_eq!(Stowed::new(&stowed.get().unwrap()).unwrap(), stowed),
-                _ => assert!(refusal.is_some(), "{value:?}"),
+            match Stowed::new(&value) {
+                Ok(stowed) => {
+                    let again = Stowed::new(&stowed.get().unwrap()).unwrap();
+                    assert_eq!(encode_message(&again).ok(), encode_message(&stowed).ok());
+                }
+                Err(_) => assert!(refusal.is_some(), "{value:?}"),
             }
         },
     );
@@ -185,7 +188,7 @@ fn the_bytes_do_not_depend_on_the_order_of_a_hash_map() {
     // The header of a map grows with its sixteenth entry.
     for len in [0, 13, 14, 15, 40] {
         let [one, other] = [(); 2].map(|()| Stowed::new(&labelled(len, true)).unwrap());
-        assert_eq!(one, other);
+        assert_eq!(encode_message(&one).ok(), encode_message(&other).ok());
         assert_eq!(one.get().unwrap(), labelled(len, true));
     }
 }
@@ -278,11 +281,130 @@ fn what_another_release_has_stowed_stops_nothing_and_survives_until_it_is_modifi
     assert_eq!(seen_by_writer(), written);
 
     let store = open::<Second>(dir).unwrap();
-    let modify = |pod: &mut Pod| pod.spec.modify(|_| {}).unwrap();
-    store.update(|tx| tx.modify::<Pod>(&0, modify)).unwrap();
+    let modify = |pod: &mut Pod| Ok::<_, WriteError>(pod.spec.modify(|spec| spec.image.len())?);
+    let modified = store.update(|tx| tx.try_modify(&0, modify)).unwrap();
+    assert_eq!(modified.value.1, 1);
     drop(store);
     assert_eq!(seen_by_writer()[0], fields(&["image"]));
 }
+
+#[test]
+fn a_modification_that_fails_writes_nothing_even_if_its_transaction_goes_on() {
+    let store = Store::<Second>::new(Loopback::new()).unwrap();
+    let (meta, spec) = (Meta::default(), self::spec("saw"));
+    let pod = Pod { id: 1, meta, spec };
+    let created = store.update(|tx| tx.create(pod.clone())).unwrap();
+    let fail = |pod: &mut Pod| {
+        pod.spec = self::spec("axe");
+        Err::<(), _>(WriteError::Other("refused".into()))
+    };
+    let errors = store.update(|tx| {
+        let errors = [1, 2].map(|id| tx.try_modify(&id, fail).unwrap_err().to_string());
+        Ok::<_, WriteError>(errors)
+    });
+    assert_eq!(
+        errors.unwrap().value,
+        ["refused", "object does not exist; pod 2"]
+    );
+    assert_eq!(store.view().version(), created.version);
+}
+
+#[test]
+fn values_of_two_releases_are_equal_if_they_decode_alike() {
+    #[derive(Serialize, Deserialize)]
+    struct Later {
+        image: String,
+        user: Option<String>,
+    }
+    let stored = |image| decode(&encode_message(&spec(image)).unwrap()).unwrap();
+    let (image, user) = ("saw".to_owned(), None);
+    let own = Stowed::new(&Later { image, user }).unwrap();
+    let set = HashSet::from([own, stored("saw"), stored("axe")]);
+    assert_eq!(set.len(), 2);
+
+    let unreadable = |number| decode(&encode_message(&Stowed::new(&number).unwrap()).unwrap());
+    let [one, again, other]: [Stowed<Spec>; 3] = [1, 1, 2].map(|it| unreadable(it).unwrap());
+    assert!(one == again && one != other && one != spec("saw"));
+}
+
+/// Each digest decodes the set anew, in another order.
+#[test]
+fn a_stowed_set_and_an_unreadable_value_have_stable_digests() {
+    fn digest<S: Schema, O: Kind<S>>(bytes: &[u8]) -> Digest {
+        let store = Store::<S>::new(Loopback::new()).unwrap();
+        let object = O::wrap(O::decode(bytes).unwrap().into());
+        (store.restore_objects(proposer::Version::ZERO, [object])).unwrap();
+        store.view().digest()
+    }
+    let encoded = |len| {
+        let (meta, spec) = (Meta::default(), Stowed::new(&(0..len).collect()).unwrap());
+        encode_message(&SetPod { id: 1, meta, spec }).unwrap()
+    };
+    for digest in [digest::<Sets, SetPod>, digest::<Second, Pod>] {
+        assert_eq!(digest(&encoded(20)), digest(&encoded(20)));
+        assert_ne!(digest(&encoded(20)), digest(&encoded(21)));
+    }
+}
+
+/// A client could store a value that nobody could read.
+#[test]
+fn a_value_from_the_decoder_of_a_program_is_checked_at_each_level() {
+    fn sent<T: DeserializeOwned>(value: &impl Serialize) -> Result<T, String> {
+        let bytes = rmp_serde::to_vec_named(value).unwrap();
+        rmp_serde::from_slice(&bytes).map_err(|error| error.to_string())
+    }
+    let given = places(Internal::Named { spec: spec("g") });
+    assert_eq!(sent(&given), Ok(given));
+
+    let wrong = Stowed::new(&BTreeMap::from([("user", "ant")].map(owned))).unwrap();
+    let nested = BTreeMap::from([("inner".to_owned(), wrong.clone())]);
+    let tagged = BTreeMap::from([("Named", BTreeMap::from([("spec", &wrong)]))]);
+    let errors = [
+        sent::<Stowed<Spec>>(&wrong).map(drop),
+        sent::<Stowed<Inner>>(&nested).map(drop),
+        sent::<Stowed<Inner>>(&Stowed::new(&nested).unwrap()).map(drop),
+        sent::<Flattened>(&tagged).map(drop),
+    ];
+    for error in errors.map(Result::unwrap_err) {
+        assert!(error.ends_with("missing field `image`"), "{error}");
+    }
+}
+
+fn owned((key, value): (&str, &str)) -> (String, String) {
+    (key.to_owned(), value.to_owned())
+}
+
+#[derive(Deserialize)]
+struct Flattened {
+    #[serde(flatten)]
+    _variant: External,
+}
+
+/// Each link has a limit of its own, so only the size of an object limits a chain.
+#[test]
+fn a_long_chain_of_stowed_values_overflows_no_stack() {
+    let chain = |len| (0..len).fold(Link(None), |next, _| Link(Stowed::new(&next).ok()));
+    let sent = |len| rmp_serde::from_slice::<Link>(&rmp_serde::to_vec(&chain(len)).unwrap());
+    assert!(sent(60).unwrap() == chain(60) && chain(60) != chain(59));
+    let error = sent(2_000).unwrap_err().to_string();
+    assert!(error.ends_with("levels deep"), "{error}");
+
+    let store = Store::<Chains>::new(Loopback::new()).unwrap();
+    let (empty, meta) = (store.view().digest(), Meta::default());
+    let spec = chain(2_000);
+    assert!(spec != chain(1_999));
+    let pod = ChainPod { id: 1, meta, spec };
+    store.update(|tx| tx.create(pod.clone())).unwrap();
+    assert_ne!(store.view().digest(), empty);
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Link(Option<Stowed<Link>>);
+
+type Numbers = HashSet<u8>;
+
+release!(Sets, SetPod, Stowed<Numbers>);
+release!(Chains, ChainPod, Link);
 
 #[test]
 fn the_stored_form_keeps_its_format() {

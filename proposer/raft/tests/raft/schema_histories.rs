@@ -267,22 +267,36 @@ fn a_member_that_has_lost_a_field_is_reported_until_it_is_replaced() {
     await_report(&world, &[same; 3]);
 }
 
+/// Sends member 1 the requests of a fixture, and compares its answers.
+fn replay(world: &World, recorded: &[u8]) {
+    let asker = &world.members()[&2].1;
+    let ask = |request: &[u8]| {
+        let answer = asker.cluster().ask_comparer(1, request.to_vec());
+        world.runtime.block_on(answer)
+    };
+    let recorded: Vec<_> = recorded.split(|byte| *byte == b'\n').collect();
+    for pair in recorded.chunks(2) {
+        assert_eq!(until("an answer", || ask(pair[0])), pair[1]);
+    }
+}
+
 /// Member 1 has an empty table at version 0.
 #[test]
 fn the_messages_of_a_comparison_keep_their_format() {
     let world = World::new(2);
-    let ask = |request: &[u8]| {
-        world.runtime.block_on(
-            world.members()[&2]
-                .1
-                .cluster()
-                .ask_comparer(1, request.to_vec()),
-        )
-    };
-    let recorded: Vec<_> = include_bytes!("../fixtures/comparison-1")
-        .split(|byte| *byte == b'\n')
-        .collect();
-    for pair in recorded.chunks(2) {
-        assert_eq!(until("an answer", || ask(pair[0])), pair[1]);
-    }
+    replay(&world, include_bytes!("../fixtures/comparison-1"));
+    replay(&world, include_bytes!("../fixtures/comparison-1-stowed"));
+}
+
+/// That release hashes the bytes of a stowed value, so it would report each upgraded member.
+#[test]
+fn release_0_2_12_gets_no_hashes_of_a_state_with_a_stowed_value() {
+    let world = World::new(3);
+    world.commit(0, 0, Some(7));
+    world.order_all(Order::CatchUp);
+    let begin = b"\x01\x81\xa5Begin\x82\xa5asker\x09\xa7release\xa13";
+    let begun = b"\x01\x81\xa5Begun\x81\xa7version\x01";
+    let hash = b"\x01\x81\xa4Hash\x82\xa5asker\x09\xa7version\x01";
+    replay(&world, &[&begin[..], begun, hash, b""].join(&b'\n'));
+    await_report(&world, &[Some(""); 3]);
 }

@@ -6,10 +6,13 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Mutex, TryLockError};
 
 use proposer::{AbortReason, Key, RestoreError};
+use store_core::offline::DroppedFields;
 use store_core::{RestoreStateError, Schema, Snapshot, Store, TransactionError};
 
 use crate::Result;
 use crate::admin::message::{self, Answer};
+use crate::fields::ON_LOAD;
+use crate::format::list_dropped;
 
 /// Runs one restore at a time, because each holds a further state in memory.
 #[derive(Default)]
@@ -31,9 +34,10 @@ impl Restorer {
         check_leader(store)?;
         message::send(stream, &Answer::Ready)?;
         // If the command was interrupted meanwhile, it cannot get the comparison, which cancels the restore.
-        let restored = store.restore_if(&mut BufReader::new(stream), key, &mut |saved| {
-            let comparison = Answer::Comparison(compare(&store.view(), saved));
-            message::send(stream, &comparison).is_ok() && is_confirmed
+        let from = &mut BufReader::new(stream);
+        let restored = store.restore_if(from, key, ON_LOAD, &mut |saved, dropped| {
+            let comparison = compare(&store.view(), saved) + &describe(dropped);
+            message::send(stream, &Answer::Comparison(comparison)).is_ok() && is_confirmed
         });
         let why = match restored {
             Ok(Some(version)) => {
@@ -78,6 +82,14 @@ fn advise(error: &RestoreError) -> String {
         }
         _ => error.to_string(),
     }
+}
+
+fn describe(dropped: &DroppedFields) -> String {
+    let heading =
+        "\nThis program does not know these fields of the backup, and a restore drops them:";
+    let mut text = Vec::new();
+    list_dropped(dropped, heading, &mut text).expect("a vector takes all bytes");
+    String::from_utf8_lossy(&text).into_owned()
 }
 
 /// Returns a table with the epoch, the version and the counts of both states.

@@ -1,4 +1,4 @@
-//! Lists the parts of a valid JSON text. It only follows the punctuation.
+//! Lists and replaces the parts of a valid JSON text. It only follows the punctuation.
 
 use super::{Part, Step};
 use crate::Result;
@@ -67,4 +67,16 @@ pub(super) fn parts(text: &[u8]) -> Result<Vec<Part<'_>>> {
         }
     }
     Ok(parts)
+}
+
+/// Returns the text with another value in each of the chosen parts.
+pub(super) fn with_other_values(text: &[u8], parts: &[Part<'_>], chosen: &[usize]) -> Vec<u8> {
+    let (mut changed, mut end) = (Vec::with_capacity(text.len()), 0);
+    for value in chosen.iter().map(|at| &parts[*at].value) {
+        changed.extend(&text[end..value.start]);
+        changed.extend(br#""\u0000?""#);
+        end = value.end;
+    }
+    changed.extend(&text[end..]);
+    changed
 }

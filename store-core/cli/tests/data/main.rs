@@ -6,6 +6,7 @@ mod damage;
 mod fields;
 mod import;
 mod member_settings;
+mod plain_and_stowed;
 mod restore;
 mod round_trip;
 mod sources;

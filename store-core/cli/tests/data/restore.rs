@@ -7,8 +7,9 @@ use std::os::unix::net::UnixStream;
 use clap::{Parser, Subcommand};
 use proposer::{Key, Loopback};
 use proposer_raft::testing::TestCluster;
+use serde::{Deserialize, Serialize};
 use store_cli::{AdminCommand, AdminServer, AdminSocket, RestoreCommand};
-use store_core::Store;
+use store_core::{Meta, Object, Store, schema};
 
 use crate::admin::assert_fails;
 use crate::support::{Site, Tables, add, assert_has, fill};
@@ -65,6 +66,32 @@ fn a_restore_compares_both_states_needs_yes_and_survives_a_restart() {
     );
     drop((server, store));
     assert_eq!(site.journal::<Tables>().view().digest(), saved.digest());
+}
+
+/// It dropped them without a word.
+#[test]
+fn a_restore_names_the_fields_that_it_drops() {
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+    #[object(table = "worker")]
+    struct LaterWorker {
+        #[key]
+        name: String,
+        meta: Meta,
+        owner: String,
+    }
+    schema! { struct Later { LaterWorker } }
+
+    let (later, mut backup) = (Store::<Later>::new(Loopback::new()).unwrap(), Vec::new());
+    later
+        .update(|tx| tx.create(LaterWorker::default()))
+        .unwrap();
+    later.save(&mut backup).unwrap();
+    let site = Site::new();
+    let _server = listen(&site, &site.journal());
+    let compared = restore(&site, &backup, &[]).unwrap_err();
+    assert_has(&compared, "1  worker.owner");
+    let restored = restore(&site, &backup, &["--yes"]).unwrap();
+    assert_has(&restored, "1  worker.owner");
 }
 
 #[test]

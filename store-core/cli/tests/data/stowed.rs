@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use proposer::Loopback;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::{Value, json, to_string};
 use store_core::{Meta, Object, Read as _, Store, Stowed, schema};
 
 use crate::support::*;
@@ -86,8 +88,10 @@ fn a_line_with_both_forms_keeps_its_format() {
     let recorded = include_str!("../fixtures/export-1-stowed.jsonl");
     site.import::<Pods>(recorded).unwrap();
     let view = site.restored::<Loose>("new.backup").view();
-    let spec = view.get::<LoosePod>(&0).unwrap().spec.get().unwrap();
-    assert_eq!(spec, json!({"image": "axe", "user": "ant"}));
+    let LoosePod { meta, spec, .. } = &**view.get::<LoosePod>(&0).unwrap();
+    assert_eq!(spec.get().unwrap(), json!({"image": "axe", "user": "ant"}));
+    // With another hash, the object would count as edited.
+    assert_eq!(meta.version.get(), 1);
 }
 
 #[test]
@@ -100,6 +104,64 @@ fn check_lists_the_values_that_this_release_cannot_read() {
         "unreadable values: 1\n  pod 1: a stowed value is no",
     );
     assert_has(&error, "missing field `image`");
+}
+
+#[test]
+fn check_names_a_stowed_field_that_would_be_dropped_but_an_export_keeps_it() {
+    // Each length has another header.
+    let users = [0, 1, 200, 70_000].map(|len| json!({"image": "saw", "user": "x".repeat(len)}));
+    let site = save(&users);
+    assert_has(
+        &site.run::<Pods>("check saved").unwrap(),
+        "4  pod.spec.user",
+    );
+    assert!(
+        !site
+            .run::<Pods>("export saved")
+            .unwrap()
+            .contains("dropped")
+    );
+}
+
+static ENCODINGS: AtomicUsize = AtomicUsize::new(0);
+
+fn counted<S: Serializer>(address: &IpAddr, out: S) -> Result<S::Ok, S::Error> {
+    ENCODINGS.fetch_add(1, Ordering::Relaxed);
+    address.serialize(out)
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Step {
+    #[serde(serialize_with = "counted")]
+    address: IpAddr,
+    next: Option<Stowed<Step>>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Plan {
+    #[key]
+    id: u64,
+    meta: Meta,
+    first: Option<Stowed<Step>>,
+}
+
+schema! { struct Plans { Plan } }
+
+/// Each level multiplied the work by eight.
+#[test]
+fn the_work_of_check_and_export_is_linear_in_nested_values() {
+    let encodings = |levels| {
+        let (address, meta) = (IpAddr::from([10, 0, 0, 1]), Meta::default());
+        let first = (0..levels).fold(None, |next, _| Stowed::new(&Step { address, next }).ok());
+        let (site, store) = (Site::new(), Store::<Plans>::new(Loopback::new()).unwrap());
+        let plan = Plan { id: 1, meta, first };
+        store.update(|tx| tx.create(plan.clone())).unwrap();
+        ENCODINGS.store(0, Ordering::Relaxed);
+        site.export(&store).unwrap();
+        site.run::<Plans>("check saved").unwrap();
+        ENCODINGS.load(Ordering::Relaxed)
+    };
+    assert_eq!(encodings(4), 4 * encodings(1));
 }
 
 #[test]
@@ -117,13 +179,15 @@ fn each_kind_of_value_has_its_own_json() {
         Named { spec: Stowed<Spec> },
     }
     fn check<T: Serialize + DeserializeOwned + Send + fmt::Debug>(value: &T) {
-        let (stowed, text) = (Stowed::new(value).unwrap(), json!(value).to_string());
-        assert_eq!(json!(stowed).to_string(), text);
+        let (stowed, text) = (Stowed::new(value).unwrap(), to_string(value).unwrap());
+        assert_eq!(to_string(&stowed).unwrap(), text);
         assert_eq!(serde_json::from_str::<Stowed<T>>(&text).unwrap(), stowed);
     }
     check(&());
     check(&(true, 'c', -1, 1.5));
     check(&u64::MAX);
+    check(&u128::MAX);
+    check(&i128::MIN);
     check(&BTreeMap::from([(1, "one".to_owned())]));
     check(&serde_bytes::ByteBuf::from([1, 2]));
     for probe in [None, Some(Probe::Off), Some(Probe::Port(80))] {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// Raise it if the hashes change, too. Members with different formats leave each other out.
+/// Raise it if the hashes of all programs change, too. Members with different formats leave each other out.
 const FORMAT: u8 = 1;
 
 /// The hash of each table.
@@ -14,7 +14,13 @@ pub(super) type Hashes = BTreeMap<String, u128>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Request {
     /// Take a snapshot for the member `asker`.
-    Begin { asker: u64, release: String },
+    Begin {
+        asker: u64,
+        release: String,
+        /// Whether the asker hashes the content of a stowed value. Release 0.2.12 hashes its bytes, and ignores this field.
+        #[serde(default)]
+        opens_stowed: bool,
+    },
     /// Follow the changes of that snapshot up to this version.
     Hash { asker: u64, version: u64 },
 }
@@ -22,7 +28,12 @@ pub(super) enum Request {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Answer {
     OtherRelease,
-    Begun { version: u64 },
+    Begun {
+        version: u64,
+        /// Confirms that field of the request.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        opens_stowed: bool,
+    },
     Hashed(Hashes),
 }
 

@@ -8,6 +8,13 @@ pub(in crate::object) const TYPE: i8 = 83;
 
 const MISPLACED: &str = "a `Stowed` cannot be flattened, or be the only content of an internally tagged variant; make it a named field";
 
+/// Returns the size of the header if the first value is that extension. The header ends with the type.
+pub(crate) fn header_len(bytes: &[u8]) -> Option<usize> {
+    let mut rest = bytes;
+    let header = rmp::decode::read_ext_meta(&mut rest).ok()?;
+    (header.typeid == TYPE).then_some(bytes.len() - rest.len())
+}
+
 /// Serializes bytes as that extension.
 pub(in crate::object) struct Extension<'a>(pub(in crate::object) &'a [u8]);
 

@@ -33,6 +33,7 @@ enum Order {
     Given,
     Sorted,
     WhollySorted,
+    Canonical,
 }
 
 /// How to encode a value.
@@ -99,6 +100,14 @@ impl Style {
         Self {
             order: Order::WhollySorted,
             ..Self::new(form)
+        }
+    }
+
+    /// Also marks all other maps.
+    pub(super) fn canonical() -> Self {
+        Self {
+            order: Order::Canonical,
+            ..Self::new(Form::Compact)
         }
     }
 
@@ -220,8 +229,10 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
 
     #[inline]
     fn serialize_map(self, len: Option<usize>) -> Result<Self::SerializeMap, S::Error> {
-        let (mut inner, place) = (self.inner.serialize_map(len)?, self.place.within());
-        if len.is_none() && place.style.order == Order::WhollySorted {
+        let (place, order) = (self.place.within(), self.place.style.order);
+        let len = len.filter(|_| order != Order::Canonical);
+        let mut inner = self.inner.serialize_map(len)?;
+        if len.is_none() && matches!(order, Order::WhollySorted | Order::Canonical) {
             place.style.has_marked.set(true);
             inner.serialize_entry(&flattened::MARK, &())?;
         }
@@ -372,7 +383,7 @@ parts! {
     SerializeStructVariant { serialize_field(name) }
 }
 
-fn is_hashed(type_name: &str) -> bool {
+pub(in crate::object) fn is_hashed(type_name: &str) -> bool {
     let (outer, _) = type_name.split_once('<').unwrap_or_default();
     matches!(outer.rsplit("::").next(), Some("HashSet" | "HashMap"))
 }

@@ -55,6 +55,13 @@ pub(in crate::object) fn encode_sorted<T: Serialize + DeserializeOwned + Send>(
     encode_in(value, Style::wholly_sorted)
 }
 
+/// Encodes a value with the entries of every map sorted. The result is only for comparing values.
+pub(in crate::object) fn encode_canonical(value: &impl Serialize) -> Result<Vec<u8>, RuleError> {
+    let mut bytes = Vec::new();
+    write(value, &Style::canonical(), &mut bytes)?;
+    Ok(flattened::sorted(&bytes))
+}
+
 fn encode_in<T: Serialize + DeserializeOwned + Send>(
     value: &T,
     style_of: fn(Form) -> Style,

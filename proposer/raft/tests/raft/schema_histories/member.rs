@@ -7,7 +7,7 @@ use proposer::{Cluster, Proposer as _};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Request, Storage};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Changes, Kind, Meta, Object, Read as _, Schema, Store, Version, WriteError, schema,
+    Changes, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Version, WriteError, schema,
 };
 use store_inspect::Inspector;
 use store_service::compare_members;
@@ -34,7 +34,7 @@ pub(super) struct Flag2 {
     pub(super) meta: Meta,
 }
 
-/// Release 3 converts the alias.
+/// Release 3 converts the alias, and stows the owner.
 #[derive(Debug, Serialize, Deserialize, Object)]
 #[object(table = "flag", format = 2, older(1 = Flag2))]
 struct Flag3 {
@@ -42,7 +42,7 @@ struct Flag3 {
     id: u64,
     #[unique]
     alias: String,
-    owner: Option<u64>,
+    owner: Stowed<Option<u64>>,
     meta: Meta,
 }
 
@@ -65,7 +65,7 @@ impl From<Flag2> for Flag3 {
         Self {
             id: old.id,
             alias: old.alias.to_string(),
-            owner: old.owner,
+            owner: Stowed::new(&old.owner).unwrap(),
             meta: old.meta,
         }
     }

@@ -5,7 +5,8 @@ use std::num::NonZeroUsize;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use clap::{Arg, ArgAction, Parser, Subcommand};
+use clap::builder::{ArgPredicate, OsStringValueParser, TypedValueParser as _};
+use clap::{Arg, Parser, Subcommand};
 use proposer::backup::{save_as, save_in};
 use proposer::{Epoch, Version};
 
@@ -16,8 +17,9 @@ use crate::{Result, input};
 
 const NO_POSITION: &str = "the service runs an earlier release, which does not tell the epoch of a backup; restart it, or name a file";
 
-/// The ID of the flag `--keep`. It must differ from those of the program's global flags.
+/// The IDs of the flags `--keep` and `--dir`. They must differ from those of the program's global flags.
 const KEEP: &str = "backups_to_keep";
+const DIR: &str = "backup_is_directory";
 
 /// Inspect, back up and repair a running service
 #[derive(Clone, Debug, Parser)]
@@ -36,10 +38,17 @@ pub enum AdminCommand {
     ///
     /// The backup contains everything that was committed before, and is encrypted if the log is. Commits continue meanwhile.
     #[non_exhaustive]
-    #[command(defer(with_dir_flag))]
+    #[command(defer(avoid_global_flags))]
     Backup {
         /// The file to write, or `-` for standard output. An existing file is replaced once the new one is complete. With `--keep`, a directory
+        // It is empty if `--dir=DIR` names the directory.
+        #[arg(required = false, required_unless_present = DIR, default_value_if(DIR, ArgPredicate::IsPresent, ""))]
+        #[arg(value_parser = OsStringValueParser::new().map(PathBuf::from))]
         file: PathBuf,
+        /// Save to a directory, as in `backup --dir DIR --keep 24` or `backup --dir=DIR --keep=24`
+        #[doc(hidden)]
+        #[arg(id = DIR, long = "dir", value_name = "DIR", num_args = 0..=1, require_equals = true, requires = KEEP)]
+        dir: Option<PathBuf>,
         /// Add the backup to a directory, named by its epoch and time, and keep this many backups of that epoch. Other epochs stay
         #[arg(id = KEEP, long = "keep", value_name = "COUNT")]
         keep: Option<NonZeroUsize>,
@@ -114,33 +123,24 @@ impl AdminCommand {
     /// # Errors
     /// If no service listens at `socket`, or the command fails. The text says what to do.
     pub fn run(&self, socket: impl AsRef<Path>, mut out: impl Write) -> Result {
+        let target = self.backup_target()?;
         let mut from = self.send(socket.as_ref())?;
-        let text = match self {
-            Self::Backup {
-                file,
-                keep: Some(_),
-                ..
-            } if input::is_stdin(file) => {
+        let text = match target {
+            Some((file, Some(_))) if input::is_stdin(file) => {
                 return Err("`--keep` needs a directory, and not `-`".into());
             }
-            Self::Backup { file, .. } if input::is_stdin(file) => {
+            Some((file, None)) if input::is_stdin(file) => {
                 // The output is the backup alone.
                 self.receive(&mut from, &mut out)?;
                 String::new()
             }
-            Self::Backup {
-                file, keep: None, ..
-            } => {
+            Some((file, None)) => {
                 let saved = save_as(file, |file| self.receive(&mut from, file));
                 let failed = |error| format!("{} is not written: {error}", file.display());
                 saved.map_err(failed)?.text
             }
-            Self::Backup {
-                file: dir,
-                keep: Some(keep),
-                ..
-            } => {
-                let saved = save_in(dir, *keep, |file| {
+            Some((dir, Some(keep))) => {
+                let saved = save_in(dir, keep, |file| {
                     let Received { position, text } = self.receive(&mut from, file)?;
                     let (epoch, version) = position.ok_or_else(|| io::Error::other(NO_POSITION))?;
                     Ok((epoch, version, text))
@@ -148,10 +148,25 @@ impl AdminCommand {
                 let (path, text) = saved.map_err(|error| format!("{}: {error}", dir.display()))?;
                 format!("{text}file {}\n", printable(&path.display().to_string()))
             }
-            _ => self.receive(&mut from, &mut io::sink())?.text,
+            None => self.receive(&mut from, &mut io::sink())?.text,
         };
         out.write_all(text.as_bytes())?;
         Ok(out.flush()?)
+    }
+
+    /// Returns where a backup goes, and how many to keep there. Returns `None` for the other commands.
+    fn backup_target(&self) -> Result<Option<(&Path, Option<NonZeroUsize>)>> {
+        let Self::Backup {
+            file, dir, keep, ..
+        } = self
+        else {
+            return Ok(None);
+        };
+        match (file.as_os_str().is_empty(), dir) {
+            (false, None) => Ok(Some((file, *keep))),
+            (true, Some(dir)) => Ok(Some((dir, *keep))),
+            _ => Err("name one file or directory for the backup".into()),
+        }
     }
 
     fn send(&self, socket: &Path) -> Result<BufReader<UnixStream>> {
@@ -209,20 +224,18 @@ struct Received {
     text: String,
 }
 
-/// Lets `backup DIR --keep N` also be written with `--dir`, unless the program has a global flag of that name, which must keep its meaning.
-fn with_dir_flag(backup: clap::Command) -> clap::Command {
-    let is_dir = |arg: &Arg| {
-        let aliases = arg.get_all_aliases().unwrap_or_default();
-        arg.get_long() == Some("dir") || aliases.contains(&"dir")
-    };
-    if backup.get_arguments().any(is_dir) {
-        return backup;
+/// Puts `backup-` before the name of `--dir` or `--keep` if the program has a global flag of that name, which must keep its meaning.
+fn avoid_global_flags(mut backup: clap::Command) -> clap::Command {
+    for (id, name) in [(DIR, "dir"), (KEEP, "keep")] {
+        let has_name = |arg: &Arg, name: &str| {
+            let aliases = arg.get_all_aliases().unwrap_or_default();
+            arg.get_id() != id && (arg.get_long() == Some(name) || aliases.contains(&name))
+        };
+        let mut name = name.to_owned();
+        while backup.get_arguments().any(|arg| has_name(arg, &name)) {
+            name.insert_str(0, "backup-");
+        }
+        backup = backup.mut_arg(id, |arg| arg.long(name));
     }
-    let flag = Arg::new("backup_is_directory")
-        .long("dir")
-        .action(ArgAction::SetTrue);
-    backup.arg(
-        flag.requires(KEEP)
-            .help("FILE is a directory, as in `backup --dir DIR --keep 24`"),
-    )
+    backup
 }

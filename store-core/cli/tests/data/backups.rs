@@ -35,7 +35,7 @@ fn a_schedule_keeps_the_backups_of_another_epoch() {
     }
     let empty = Store::new(Loopback::new()).unwrap();
     let _server = AdminSocket::new(&empty).listen(&socket).unwrap();
-    for (id, form) in (1..).zip(["--dir ", "", "--dir "]) {
+    for (id, form) in (1..).zip(["--dir ", "", "--dir="]) {
         add(&empty, id, "bee");
         let printed = run(&socket, &format!("backup {form}{} --keep 1", dir.display())).unwrap();
         let (_, file) = printed.trim_end().split_once("\nfile ").unwrap();
@@ -48,7 +48,10 @@ fn a_schedule_keeps_the_backups_of_another_epoch() {
     assert_eq!(kept, [(good, 2), (good, 3), (empty, 3)]);
 
     assert_fails(run(&socket, "backup - --keep 1"), "needs a directory");
-    for wrong in ["--dir x", "x --keep 0", "--keep 1"] {
+    for unclear in ["backup --dir --keep 1", "backup x --dir=y --keep 1"] {
+        assert_fails(run(&socket, unclear), "name one file or directory");
+    }
+    for wrong in ["--dir x", "--dir=x", "x --keep 0", "--keep 1"] {
         let words = ["jobs", "backup"].into_iter().chain(wrong.split(' '));
         AdminCommand::try_parse_from(words).unwrap_err();
     }
@@ -113,6 +116,50 @@ fn a_global_flag_of_the_program_keeps_its_meaning() {
             (&*dir, file, keep),
             ("own", "to".into(), NonZeroUsize::new(kept))
         );
+    }
+}
+
+/// With such a flag, a debug build panicked in every `backup`.
+#[test]
+fn a_global_keep_of_the_program_keeps_its_meaning() {
+    #[derive(Parser)]
+    struct Args {
+        #[arg(long, default_value = "7", global = true)]
+        keep: u32,
+        #[arg(long, global = true, alias = "backup-dir")]
+        dir: Option<String>,
+        #[command(subcommand)]
+        command: AdminCommand,
+    }
+    Args::command().debug_assert();
+    for (line, own, kept) in [
+        ("jobs backup to --keep 30", 30, 0),
+        ("jobs backup to --backup-keep 3 --backup-dir own", 7, 3),
+    ] {
+        let args = Args::parse_from(line.split(' '));
+        let AdminCommand::Backup { file, keep, .. } = args.command else {
+            panic!("{line}");
+        };
+        assert_eq!(
+            (args.keep, file, keep),
+            (own, "to".into(), NonZeroUsize::new(kept))
+        );
+    }
+}
+
+#[test]
+fn the_switch_dir_may_stand_anywhere() {
+    for line in [
+        "--dir to --keep 3",
+        "to --dir --keep 3",
+        "--dir --keep=3 to",
+    ] {
+        let command =
+            AdminCommand::parse_from(["jobs", "backup"].into_iter().chain(line.split(' ')));
+        let AdminCommand::Backup { file, keep, .. } = command else {
+            panic!("{line}");
+        };
+        assert_eq!((file, keep), ("to".into(), NonZeroUsize::new(3)));
     }
 }
 

@@ -21,6 +21,9 @@ const NO_POSITION: &str = "the service runs an earlier release, which does not t
 const KEEP: &str = "backups_to_keep";
 const DIR: &str = "backup_is_directory";
 
+/// How long an addition waits for the new member to answer. A pod must start, and the DNS of Kubernetes caches its old address for 30 s.
+const NEW_MEMBER_WAIT_SECONDS: u64 = 120;
+
 /// Inspect, back up and repair a running service
 #[derive(Clone, Debug, Parser)]
 #[non_exhaustive]
@@ -75,7 +78,7 @@ pub enum AdminCommand {
 pub enum MemberCommand {
     /// Add a member, and give it a vote once it has the state
     ///
-    /// Start the new member first, with its certificates and no data.
+    /// Start the new member first, with its certificates and no data. The command waits for two minutes for it to answer.
     #[non_exhaustive]
     Add {
         /// An ID that the cluster has never used
@@ -94,6 +97,7 @@ pub enum MemberCommand {
     /// Replace a member by a new one, for example after it has lost its disk
     ///
     /// Start the new member first, with its certificates and no data. It receives the state, and then takes over the vote of the old one.
+    /// The command waits for two minutes for it to answer.
     #[non_exhaustive]
     Replace {
         /// The ID of the member that leaves
@@ -119,6 +123,8 @@ impl AdminCommand {
     }
 
     /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.
+    ///
+    /// While a command waits for a new member, it says so on standard error.
     ///
     /// # Errors
     /// If no service listens at `socket`, or the command fails. The text says what to do.
@@ -170,6 +176,7 @@ impl AdminCommand {
     }
 
     fn send(&self, socket: &Path) -> Result<BufReader<UnixStream>> {
+        let wait_seconds = Some(NEW_MEMBER_WAIT_SECONDS);
         let request = match self.clone() {
             Self::Status { .. } => Request::Status,
             Self::Backup {
@@ -178,11 +185,18 @@ impl AdminCommand {
                 allow_stale,
                 with_position: keep.is_some(),
             },
-            Self::Member(MemberCommand::Add { id, address }) => Request::Add { id, address },
+            Self::Member(MemberCommand::Add { id, address }) => Request::Add {
+                id,
+                address,
+                wait_seconds,
+            },
             Self::Member(MemberCommand::Remove { id }) => Request::Remove { id },
-            Self::Member(MemberCommand::Replace { old, new, address }) => {
-                Request::Replace { old, new, address }
-            }
+            Self::Member(MemberCommand::Replace { old, new, address }) => Request::Replace {
+                old,
+                new,
+                address,
+                wait_seconds,
+            },
             Self::HandOver => Request::HandOver,
         };
         client::send(socket, &request)
@@ -208,6 +222,7 @@ impl AdminCommand {
                     break serde_json::to_string(&status)? + "\n";
                 }
                 Answer::Status(status) => break printable(&status.to_string()),
+                Answer::Waiting(text) => _ = writeln!(io::stderr(), "{}", printable(&text)),
                 Answer::Done(text) => break printable(&text) + "\n",
                 Answer::Ready | Answer::Comparison(_) => return Err(client::unexpected()),
                 Answer::Failed(why) => return Err(io::Error::other(why)),

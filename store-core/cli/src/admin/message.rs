@@ -26,6 +26,9 @@ pub(super) enum Request {
     Add {
         id: u64,
         address: String,
+        /// How long to wait for the new member to answer. It also asks for [`Answer::Waiting`]. Release 0.2.12 ignores this field.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        wait_seconds: Option<u64>,
     },
     Remove {
         id: u64,
@@ -34,6 +37,9 @@ pub(super) enum Request {
         old: u64,
         new: u64,
         address: String,
+        /// As for [`Request::Add`].
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        wait_seconds: Option<u64>,
     },
     HandOver,
     /// After [`Answer::Ready`], the command sends the backup, and closes its half of the connection.
@@ -58,6 +64,8 @@ pub(super) enum Answer {
     Ready,
     /// A text that shows this backup beside the current state.
     Comparison(String),
+    /// A text that says what the service is waiting for.
+    Waiting(String),
     Status(Box<Status>),
     /// A text for the operator.
     Done(String),
@@ -99,6 +107,10 @@ mod tests {
     fn messages_keep_their_format() {
         assert_kept(include_str!("../../tests/fixtures/admin-1.jsonl"), 6);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
+        assert_kept(
+            include_str!("../../tests/fixtures/admin-1-waiting.jsonl"),
+            2,
+        );
         assert_kept(
             include_str!("../../tests/fixtures/admin-1-restore.jsonl"),
             2,

@@ -20,8 +20,8 @@ pub(super) struct Service<S: Schema> {
 
 /// A `Raft`, which exists only with the feature `raft`.
 pub(super) trait Member: Send + Sync {
-    /// Carries out a request about the members, and says what has happened.
-    fn carry_out(&self, request: Request) -> Result<String>;
+    /// Carries out a request about the members, and says what has happened. Tells `stream` what it is waiting for.
+    fn carry_out(&self, request: Request, stream: &UnixStream) -> Result<String>;
 }
 
 impl<S: Schema> Service<S> {
@@ -40,7 +40,7 @@ impl<S: Schema> Service<S> {
             (Request::Restore { is_confirmed, key }, _) => {
                 self.restorer.run(&self.store, stream, key.map(Into::into), is_confirmed).map(Answer::Done)
             }
-            (request, Some(member)) => member.carry_out(request).map(Answer::Done),
+            (request, Some(member)) => member.carry_out(request, stream).map(Answer::Done),
             (_, None) if self.store.cluster().is_some() => {
                 Err("the program has not given its member to the socket; it must call `AdminSocket::member`".into())
             }
@@ -88,26 +88,43 @@ impl Write for Pieces {
 
 #[cfg(feature = "raft")]
 impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
-    fn carry_out(&self, request: Request) -> Result<String> {
+    fn carry_out(&self, request: Request, stream: &UnixStream) -> Result<String> {
         use proposer::MemberId;
 
         let (before, id) = (self.members(), MemberId::new);
-        let (change, new, old) = match request {
-            Request::Add { id: new, address } => {
-                (self.add_member(id(new), address), Some(new), None)
+        let (result, new, old) = match request {
+            Request::Add {
+                id: new,
+                address,
+                wait_seconds,
+            } => {
+                let add = || self.add_member(id(new), &address).wait();
+                (
+                    await_answer(add, &address, wait_seconds, stream),
+                    Some(new),
+                    None,
+                )
             }
-            Request::Remove { id: old } => (self.remove_member(id(old)), None, Some(old)),
-            Request::Replace { old, new, address } => (
-                self.replace_member(id(old), id(new), address),
-                Some(new),
-                Some(old),
-            ),
+            Request::Remove { id: old } => (self.remove_member(id(old)).wait(), None, Some(old)),
+            Request::Replace {
+                old,
+                new,
+                address,
+                wait_seconds,
+            } => {
+                let replace = || self.replace_member(id(old), id(new), &address).wait();
+                (
+                    await_answer(replace, &address, wait_seconds, stream),
+                    Some(new),
+                    Some(old),
+                )
+            }
             Request::HandOver => return hand_over(self.hand_over().wait()),
             Request::Status | Request::Backup { .. } | Request::Restore { .. } => {
                 unreachable!("the store answers these")
             }
         };
-        let (result, after) = (change.wait(), self.members());
+        let after = self.members();
         let waiting = after
             .iter()
             .find(|member| Some(member.id.get()) == new && !member.is_voter);
@@ -126,6 +143,34 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
         let added = new.map(|new| format!("member {new} has a vote"));
         let lines: Vec<_> = added.into_iter().chain(removed).collect();
         Ok(lines.join("\n"))
+    }
+}
+
+/// Repeats an addition while the new member does not answer, until `wait_seconds` have passed or the command has ended.
+///
+/// The leader waits for several election timeouts in each attempt, so this needs no pause.
+#[cfg(feature = "raft")]
+fn await_answer(
+    addition: impl Fn() -> std::result::Result<(), proposer::RequestError>,
+    address: &str,
+    wait_seconds: Option<u64>,
+    stream: &UnixStream,
+) -> std::result::Result<(), proposer::RequestError> {
+    let began = std::time::Instant::now();
+    loop {
+        let result = addition();
+        let left = wait_seconds
+            .unwrap_or(0)
+            .saturating_sub(began.elapsed().as_secs());
+        let (Err(proposer::RequestError::Unreachable(new)), 1..) = (&result, left) else {
+            return result;
+        };
+        let text = format!(
+            "waiting up to {left} s for member {new} at {address} to answer; it may still be starting, or a DNS cache may have its old address"
+        );
+        if message::send(stream, &Answer::Waiting(text)).is_err() {
+            return result;
+        }
     }
 }
 

@@ -71,7 +71,7 @@ impl Status {
                 .map(|why| format!("no checkpoint can be saved, so the log keeps growing: {why}")),
             when(
                 !view.has_state(),
-                "this member has no state yet; start all first members, or add it",
+                "this member has no state yet; if it had data, check its mount and its path. Otherwise, its log says what it is waiting for",
             ),
             when(
                 cluster.as_ref().is_some_and(has_no_leader),
@@ -83,12 +83,15 @@ impl Status {
             ),
         ];
         let members = cluster.iter().flat_map(|of| &of.members);
-        let silent = members.filter(|it| it.is_voter && !it.is_in_contact);
-        let silent = silent.map(|it| {
-            format!(
-                "member {} at {} has a vote, but is silent",
-                it.id, it.address
-            )
+        let of_members = members.filter_map(|it| {
+            let what = match (it.is_voter, it.is_in_contact) {
+                (true, true) => return None,
+                (true, false) => "has a vote, but is silent",
+                (false, _) => {
+                    "has no vote; complete its `member add` or `member replace`, or remove it"
+                }
+            };
+            Some(format!("member {} at {} {what}", it.id, it.address))
         });
         Self {
             has_state: view.has_state(),
@@ -96,7 +99,7 @@ impl Status {
             epoch: Some(view.epoch().to_string()),
             state_bytes: stats.state_bytes,
             quota: stats.quota,
-            problems: problems.into_iter().flatten().chain(silent).collect(),
+            problems: problems.into_iter().flatten().chain(of_members).collect(),
             log: log.map(|log| Log {
                 bytes: log.bytes,
                 last_checkpoint: log.last_checkpoint.map(seconds),

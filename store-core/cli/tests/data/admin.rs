@@ -1,7 +1,7 @@
 //! The commands for a running service.
 
 use std::fs;
-use std::io::{Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use store_cli::{AdminCommand, AdminServer, AdminSocket};
 use store_core::{Changes, Store, check_backup};
 
-use crate::support::{Site, Tables, add, fill};
+use crate::support::{Site, Tables, add, assert_has, fill};
 
 type Member = TestMember<Changes<Tables>, Store<Tables>>;
 
@@ -223,16 +223,87 @@ fn a_follower_changes_the_members_and_the_leader_hands_over() {
     );
 }
 
+/// Sends a request, and returns its answers.
+fn answers(socket: &Path, request: &Value) -> impl Iterator<Item = Value> + use<> {
+    let mut stream = UnixStream::connect(socket).unwrap();
+    writeln!(stream, "{request}").unwrap();
+    let lines = BufReader::new(stream).lines();
+    lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap())
+}
+
+/// The command of release 0.2.12 asks for no wait, and knows no answer but the last.
 #[test]
 #[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_failed_addition_says_that_its_member_stays_listed() {
     let (site, cluster) = (Site::new(), TestCluster::start(Store::<Tables>::new));
     let socket = site.path("admin.sock");
     let _server = listen(&cluster.leader(), &socket);
-    assert_fails(
-        run(&socket, "member add 8 nowhere"),
+    let released = json!({"add": {"id": 8, "address": "nowhere"}});
+    let first = answers(&socket, &released).next().unwrap();
+    assert_has(
+        first["failed"].as_str().unwrap(),
         "or run `member remove 8`",
     );
+    let brief = json!({"add": {"id": 8, "address": "nowhere", "wait_seconds": 1}});
+    let last = answers(&socket, &brief).last().unwrap();
+    assert_has(last["failed"].as_str().unwrap(), "or run `member remove 8`");
+}
+
+/// The command gave up after five seconds, while the DNS cache still had the old address of the pod.
+#[test]
+#[ignore = "waits for timeouts: cargo xtask ci ignored"]
+fn a_replacement_waits_for_its_member_and_says_so() {
+    let (site, cluster) = (Site::new(), TestCluster::start(Store::<Tables>::new));
+    let (socket, old) = (site.path("admin.sock"), cluster.follower().id);
+    let _server = listen(&cluster.leader(), &socket);
+    let new = cluster.restart_with(MemberId::new(4), RaftBuilder::join);
+    let new = new.unwrap();
+    cluster.cut_off(new.id);
+    let request = json!({"replace": {"old": old.get(), "new": 4, "address": new.address, "wait_seconds": 120}});
+    let mut answers = answers(&socket, &request);
+    let first = answers.next().unwrap();
+    let waiting = first["waiting"].as_str();
+    assert_has(
+        waiting.unwrap_or_else(|| panic!("{first}")),
+        &format!("member 4 at {}", new.address),
+    );
+    cluster.reconnect(new.id);
+    assert_has(
+        answers.last().unwrap()["done"].as_str().unwrap(),
+        "member 4 has a vote",
+    );
+}
+
+#[test]
+fn an_addition_asks_for_a_wait_that_outlasts_a_dns_cache() {
+    let site = Site::new();
+    let socket = site.path("admin.sock");
+    let listener = UnixListener::bind(&socket).unwrap();
+    for (name, ids) in [("add", "4"), ("replace", "3 4")] {
+        std::thread::scope(|scope| {
+            let service = scope.spawn(|| {
+                let (mut stream, mut request) = (listener.accept().unwrap().0, String::new());
+                BufReader::new(&stream).read_line(&mut request).unwrap();
+                let answers = b"{\"waiting\":\"not yet\"}\n{\"done\":\"added\"}\n";
+                stream.write_all(answers).unwrap();
+                serde_json::from_str::<Value>(&request).unwrap()
+            });
+            let printed = run(&socket, &format!("member {name} {ids} d:1"));
+            assert_eq!(printed.unwrap(), "added\n");
+            assert_eq!(service.join().unwrap()[name]["wait_seconds"], 120);
+        });
+    }
+}
+
+/// After a failed replacement, only the table of the members showed the missing vote.
+#[test]
+fn a_member_without_a_vote_is_a_problem() {
+    let (site, cluster) = (Site::new(), TestCluster::start(Store::<Tables>::new));
+    let (socket, leader) = (site.path("admin.sock"), cluster.leader());
+    let _server = listen(&leader, &socket);
+    leader.raft.add(MemberId::new(8), "nowhere").wait().unwrap();
+    let problems = status(&socket)["problems"].to_string();
+    assert_has(&problems, "member 8 at nowhere has no vote");
 }
 
 #[test]

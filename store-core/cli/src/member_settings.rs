@@ -1,9 +1,10 @@
 //! The settings of a member, from flags or the environment, and the member that they describe.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use clap::builder::BoolishValueParser;
 use proposer_raft::{ClusterId, IdentityFiles, MemberId, Raft, RaftBuilder};
 use store_core::{Changes, Schema, Store};
 
@@ -17,47 +18,47 @@ use crate::admin::{AdminServer, AdminSocket};
 #[command(about = None, long_about = None)]
 pub struct MemberSettings {
     /// The members, separated by commas. Each is ID=HOST:PORT
-    #[arg(long, env = "MEMBERS", value_delimiter = ',', value_parser = member)]
+    #[arg(long, env = variable("MEMBERS"), value_delimiter = ',', value_parser = member)]
     members: Vec<(MemberId, String)>,
     /// The HOST:PORT of this member in that list
-    #[arg(long, env = "ADDRESS")]
+    #[arg(long, env = variable("ADDRESS"))]
     address: Option<String>,
     /// Where to listen for the other members
-    #[arg(long, env = "LISTEN_MEMBERS", default_value = "0.0.0.0:7100")]
+    #[arg(long, env = variable("LISTEN_MEMBERS"), default_value = "0.0.0.0:7100")]
     listen_members: String,
     /// The directory for the log, and for the socket of the subcommands
-    #[arg(long, env = "DATA_DIR", default_value = "/data", global = true)]
+    #[arg(long, env = variable("DATA_DIR"), default_value = "/data", global = true)]
     data_dir: PathBuf,
     /// The directory with `tls.crt`, `tls.key` and `ca.crt`
-    #[arg(long, env = "TLS_DIR", default_value = "/tls")]
+    #[arg(long, env = variable("TLS_DIR"), default_value = "/tls")]
     tls_dir: PathBuf,
     /// A DNS name that only the certificates of the members contain
-    #[arg(long, env = "TLS_NAME", default_value = "member")]
+    #[arg(long, env = variable("TLS_NAME"), default_value = "member")]
     tls_name: String,
     /// The quota for the encoded state, in MiB
-    #[arg(long, env = "QUOTA_MIB", default_value_t = 48)]
+    #[arg(long, env = variable("QUOTA_MIB"), default_value_t = 48)]
     quota_mib: u32,
     /// Allow an empty cluster to be bootstrapped. Set this only for the first start
-    #[arg(long, env = "CREATE")]
+    #[arg(long, env = variable("CREATE"), value_parser = BoolishValueParser::new())]
     create: bool,
     /// After a majority is lost for good, end the cluster CLUSTER, and continue with the member ID alone
-    #[arg(long, env = "FORCE", value_name = "ID@CLUSTER")]
+    #[arg(long, env = variable("FORCE"), value_name = "ID@CLUSTER")]
     force: Option<String>,
-    /// Bootstrap the cluster from this backup. Only the member with the smallest ID reads it, and only if it has no log
-    #[arg(long, env = "FROM_BACKUP", value_name = "FILE")]
+    /// Bootstrap the cluster from this backup. The member with the smallest ID needs the file. Remove this once the cluster is ready
+    #[arg(long, env = variable("FROM_BACKUP"), value_name = "FILE")]
     from_backup: Option<String>,
 }
 
 impl MemberSettings {
     /// Returns the builder of the member, on which you can set anything else, such as a key. Pass it to [`start`](Self::start).
     ///
-    /// The member finds its ID as [`Raft::builder_at`] describes.
+    /// The member finds its ID as [`Raft::builder_at`] describes. Logs a warning if `--create` is set.
     ///
     /// # Errors
     /// If the list or the address is missing, or the force is malformed.
     pub fn builder<S: Schema>(&self) -> Result<RaftBuilder<Changes<S>>> {
         let first = self.members.iter().min();
-        let (_, first) = first.ok_or("no members are listed; set `--members` or MEMBERS")?;
+        let (first_id, first) = first.ok_or("no members are listed; set `--members` or MEMBERS")?;
         let address = given(self.address.as_deref());
         let address = address.ok_or("this member has no address; set `--address` or ADDRESS")?;
         let mut builder = Raft::builder_at(address)
@@ -70,15 +71,31 @@ impl MemberSettings {
                 authority: self.tls_dir.join("ca.crt"),
                 name: self.tls_name.clone(),
             });
-        if !self.create {
+        if self.create {
+            tracing::warn!(
+                "`--create` or CREATE is set; remove it once the cluster is ready. With it, members that all start without their data \
+                 would begin empty, and acknowledge writes"
+            );
+        } else {
             builder = builder.forbid_empty_bootstrap();
         }
         if let Some(text) = given(self.force.as_deref()) {
             let (survivor, ended) = force(text).map_err(|error| format!("FORCE: {error}"))?;
             builder = builder.force_new_cluster_from(survivor, ended);
         }
-        if let Some(file) = given(self.from_backup.as_deref()).filter(|_| first == address) {
-            builder = builder.backup(file);
+        if let Some(file) = given(self.from_backup.as_deref()) {
+            // All members may have the same settings, although only the first has the file. A copy at another member is compared.
+            builder = if first == address || Path::new(file).is_file() {
+                builder.backup(file)
+            } else {
+                builder.forbid_empty_bootstrap()
+            };
+            if first != address {
+                tracing::warn!(
+                    "only member {first_id} can bootstrap the cluster from the backup {file}, so that member needs the file and the \
+                     setting. This member agrees to no empty cluster. Remove `--from-backup` or FROM_BACKUP once the cluster is ready"
+                );
+            }
         }
         Ok(builder)
     }
@@ -116,7 +133,13 @@ impl MemberSettings {
     }
 }
 
-/// A variable that is empty counts as not set.
+/// Returns the name of a variable for clap, unless the variable is empty. clap would parse the empty text, and not use the default.
+fn variable(name: &'static str) -> Option<&'static str> {
+    let is_empty = std::env::var_os(name).is_some_and(|value| value.is_empty());
+    (!is_empty).then_some(name)
+}
+
+/// A flag that is empty counts as not set.
 fn given(text: Option<&str>) -> Option<&str> {
     text.filter(|text| !text.is_empty())
 }

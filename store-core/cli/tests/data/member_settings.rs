@@ -1,17 +1,20 @@
-//! Starts lone members from their flags.
+//! Starts members from their flags and variables.
 
 use std::fs;
 use std::io::ErrorKind;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
+use std::time::{Duration, Instant};
 
 use clap::{CommandFactory as _, Parser};
-use proposer::{Key, StartError};
+use proposer::{Key, Loopback, StartError};
 use proposer_raft::Authority;
+use proposer_testing::in_own_process;
 use store_cli::{AdminServer, MemberSettings, ServiceCommand};
 use store_core::{Read as _, Store};
+use tracing_subscriber::filter::LevelFilter;
 
 use crate::admin::{assert_fails, run};
-use crate::support::{Job, Site, Tables, assert_has, fill};
+use crate::support::{Job, Site, Tables, add, assert_has, fill};
 
 const FIRST: &str = "--members 7=a:1 --address a:1";
 
@@ -39,26 +42,84 @@ fn site() -> Site {
     site
 }
 
-/// Starts an encrypted member, whose log cannot be read before the program has added the key to the builder.
-fn start(site: &Site, flags: &str) -> Result<(Store<Tables>, AdminServer), String> {
-    loop {
-        let free = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap();
-        let line = format!("jobs --listen-members {free} {flags}");
-        let dirs = ["data", "tls"].map(|it| format!("--{it}-dir={}", site.path(it).display()));
-        let member = Program::parse_from(line.split(' ').map(str::to_owned).chain(dirs)).member;
-        let builder = member.builder().map(|it| it.key(&Key::from([7; 32])));
-        let error = match builder.and_then(|builder| member.start(builder)) {
-            Ok(started) => return Ok(started),
-            Err(error) => error,
-        };
-        // Another test may have taken the port.
-        if !matches!(error.downcast_ref(), Some(StartError::Io { source, .. }) if source.kind() == ErrorKind::AddrInUse)
-        {
-            return Err(error.to_string());
+type Started = (Store<Tables>, AdminServer);
+
+fn free_address() -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.local_addr().unwrap()
+}
+
+/// Starts an encrypted member, whose log cannot be read before the program has added the key to the builder. Returns `None` if another
+/// test has taken the port.
+fn start_at(
+    site: &Site,
+    dir: &str,
+    listen: SocketAddr,
+    flags: &str,
+) -> Option<Result<Started, String>> {
+    let line = format!("jobs --listen-members {listen} {flags}");
+    let dirs = [("data", dir), ("tls", "tls")]
+        .map(|(flag, dir)| format!("--{flag}-dir={}", site.path(dir).display()));
+    let member = Program::parse_from(line.split_whitespace().map(str::to_owned).chain(dirs)).member;
+    let builder = member.builder().map(|it| it.key(&Key::from([7; 32])));
+    match builder.and_then(|builder| member.start(builder)) {
+        Err(error) if matches!(error.downcast_ref(), Some(StartError::Io { source, .. }) if source.kind() == ErrorKind::AddrInUse) => {
+            None
         }
+        started => Some(started.map_err(|error| error.to_string())),
+    }
+}
+
+fn start(site: &Site, flags: &str) -> Result<Started, String> {
+    loop {
+        if let Some(started) = start_at(site, "data", free_address(), flags) {
+            return started;
+        }
+    }
+}
+
+/// Starts the members 1 and 2 with `--create`, each with its own further flags.
+fn start_two(site: &Site, flags: [&str; 2]) -> [Started; 2] {
+    loop {
+        let at = [free_address(), free_address()];
+        let start = |n: usize| {
+            let (own, more) = (at[n], flags[n]);
+            let flags = format!(
+                "--members 1={},2={} --address {own} --create {more}",
+                at[0], at[1]
+            );
+            let dir = format!("{}-{}-{n}", at[0].port(), at[1].port());
+            start_at(site, &dir, own, &flags).map(Result::unwrap)
+        };
+        if at[0] != at[1]
+            && let (Some(first), Some(second)) = (start(0), start(1))
+        {
+            return [first, second];
+        }
+    }
+}
+
+/// Saves a backup with one job, and returns the flag that names it.
+fn backup_flag(site: &Site, name: &str) -> String {
+    let store = Store::new(Loopback::new()).unwrap();
+    add(&store, 1, name);
+    store.backup().to_file(site.path(name)).wait().unwrap();
+    format!("--from-backup {}", site.path(name).display())
+}
+
+/// Collects the warnings of the whole process, and returns a function that reads them.
+fn warnings(site: &Site) -> impl Fn() -> String {
+    let path = site.path("warnings");
+    let log = tracing_subscriber::fmt().with_writer(fs::File::create(&path).unwrap());
+    log.with_max_level(LevelFilter::WARN).init();
+    move || fs::read_to_string(&path).unwrap()
+}
+
+fn wait_until(is_so: impl Fn() -> bool) {
+    let began = Instant::now();
+    while !is_so() {
+        assert!(began.elapsed() < Duration::from_mins(1), "it never happens");
+        std::thread::sleep(Duration::from_millis(10));
     }
 }
 
@@ -143,4 +204,107 @@ fn a_force_concerns_the_stored_id() {
     let flags = |survivor| format!("--members 2=a:1 --address a:1 --force {survivor}@{cluster}");
     assert_fails(start(&site, &flags(2)), "member 2 as the survivor");
     assert_eq!(id(&start(&site, &flags(7)).unwrap().0), 7);
+}
+
+/// Only the first member looked at the flag, so the members began empty, or with another backup, and acknowledged writes.
+#[test]
+fn a_backup_that_the_first_member_lacks_bootstraps_no_cluster() {
+    if !in_own_process(
+        "member_settings::a_backup_that_the_first_member_lacks_bootstraps_no_cluster",
+        &[],
+    ) {
+        return;
+    }
+    let site = site();
+    let warnings = warnings(&site);
+    let [ant, bee] = ["ant", "bee"].map(|name| backup_flag(&site, name));
+    for (flags, refusal) in [
+        (["", &*ant], "but member 1 has none"),
+        (
+            ["", "--from-backup missing"],
+            "member 2 may not bootstrap an empty cluster",
+        ),
+        ([&*bee, &*ant], "but member 1 has a backup"),
+    ] {
+        let members = start_two(&site, flags);
+        let has_state = || members.iter().any(|(store, _)| store.view().has_state());
+        wait_until(|| has_state() || warnings().contains(refusal));
+        assert!(!has_state(), "{flags:?}");
+    }
+    assert_has(
+        &warnings(),
+        "only member 1 can bootstrap the cluster from the backup missing",
+    );
+}
+
+#[test]
+fn all_members_may_name_the_backup_that_only_the_first_has() {
+    let site = site();
+    let flag = backup_flag(&site, "ant");
+    for second in [&*flag, "--from-backup missing", ""] {
+        let members = start_two(&site, [&flag, second]);
+        wait_until(|| {
+            members
+                .iter()
+                .all(|(store, _)| store.view().len::<Job>() == 1)
+        });
+    }
+}
+
+#[test]
+fn a_leftover_create_gets_a_warning() {
+    if !in_own_process("member_settings::a_leftover_create_gets_a_warning", &[]) {
+        return;
+    }
+    let (site, flags) = (site(), format!("{FIRST} --create"));
+    fill(&start(&site, &flags).unwrap().0);
+    let warnings = warnings(&site);
+    drop(start(&site, FIRST).unwrap());
+    assert!(!warnings().contains("--create"));
+    drop(start(&site, &flags).unwrap());
+    assert_has(&warnings(), "`--create` or CREATE is set");
+}
+
+/// `CREATE=""` or `QUOTA_MIB=""` stopped each new pod.
+#[test]
+fn an_empty_variable_counts_as_unset() {
+    let names = "MEMBERS ADDRESS LISTEN_MEMBERS DATA_DIR TLS_DIR TLS_NAME QUOTA_MIB CREATE FORCE FROM_BACKUP";
+    let empty: Vec<_> = names.split(' ').map(|name| (name, "".as_ref())).collect();
+    if !in_own_process("member_settings::an_empty_variable_counts_as_unset", &empty) {
+        return;
+    }
+    let member = Program::try_parse_from(["jobs"]).unwrap().member;
+    assert_eq!(
+        (member.socket(), member.quota()),
+        ("/data/admin.sock".into(), 48 << 20)
+    );
+    assert!(!start(&site(), FIRST).unwrap().0.view().has_state());
+}
+
+#[test]
+fn variables_start_a_member() {
+    let variables = [
+        ("MEMBERS", "7=a:1"),
+        ("ADDRESS", "a:1"),
+        ("QUOTA_MIB", "3"),
+        ("CREATE", "1"),
+    ];
+    let variables = variables.map(|(name, value)| (name, value.as_ref()));
+    if !in_own_process("member_settings::variables_start_a_member", &variables) {
+        return;
+    }
+    let site = site();
+    let (store, _admin) = start(&site, "").unwrap();
+    fill(&store);
+    assert_eq!((id(&store), store.stats().quota), (7, Some(3 << 20)));
+}
+
+#[test]
+fn a_mistyped_create_is_no_permission() {
+    if in_own_process(
+        "member_settings::a_mistyped_create_is_no_permission",
+        &[("CREATE", "fasle".as_ref())],
+    ) {
+        assert!(Program::try_parse_from(["jobs"]).is_err());
+    }
 }

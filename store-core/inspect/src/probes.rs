@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::routing::get;
+use proposer::ClusterStats;
 use store_core::{Schema, Store};
 use tokio::time::timeout;
 
@@ -22,6 +23,7 @@ type Answer = Result<&'static str, (StatusCode, &'static str)>;
 /// |---|---|---|
 /// | `/healthz` | the log has [failed](Store::failure), or a transaction [blocks all others](Store::is_wedged) | the process is restarted. A lost quorum never fails it, because a restart would not help |
 /// | `/readyz` | also if the disk hangs, or a [linearizable read](Store::view_latest) does not succeed within 0.8 s | the member gets no requests, and a rolling restart waits until it has rejoined the quorum |
+/// | `/readyz?voter` | also if the store is a member of a cluster, and has no vote | a disruption budget counts only the members that the quorum counts |
 ///
 /// A read replica has no linearizable reads. It is ready once it has a state.
 pub fn probes<S: Schema>(store: &Store<S>) -> Router {
@@ -41,7 +43,7 @@ fn liveness<S: Schema>(store: &Store<S>) -> Answer {
     Ok("ok\n")
 }
 
-async fn readiness<S: Schema>(State(store): State<Store<S>>) -> Answer {
+async fn readiness<S: Schema>(State(store): State<Store<S>>, RawQuery(query): RawQuery) -> Answer {
     liveness(&store)?;
     if store.stats().overdue_flush.is_some() {
         return failed("the disk hangs\n");
@@ -57,7 +59,18 @@ async fn readiness<S: Schema>(State(store): State<Store<S>>) -> Answer {
     if !is_current {
         return failed("this member has not caught up with a leader\n");
     }
+    let needs_vote = query.is_some_and(|query| query.split('&').any(|word| word == "voter"));
+    if needs_vote && store.cluster().is_some_and(|it| !has_vote(&it.stats())) {
+        return failed("this member has no vote\n");
+    }
     Ok("ok\n")
+}
+
+fn has_vote(stats: &ClusterStats) -> bool {
+    stats
+        .members
+        .iter()
+        .any(|it| it.id == stats.id && it.is_voter)
 }
 
 const fn failed(why: &'static str) -> Answer {

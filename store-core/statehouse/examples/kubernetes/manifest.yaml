@@ -109,7 +109,7 @@ spec:
             httpGet: { path: /healthz, port: monitoring }
             timeoutSeconds: 5
           readinessProbe:
-            httpGet: { path: /readyz, port: monitoring }
+            httpGet: { path: "/readyz?voter", port: monitoring }
             periodSeconds: 2
             timeoutSeconds: 2
           lifecycle:

@@ -5,7 +5,10 @@ use std::net::TcpListener;
 
 use clap::CommandFactory as _;
 use statehouse::cli::AdminCommand;
+use statehouse::prelude::*;
 use statehouse::raft::Authority;
+use statehouse::raft::testing::TestCluster;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::*;
 
@@ -85,4 +88,51 @@ async fn a_member_answers_its_subcommands_until_it_is_stopped() -> Result<(), Fa
     service.await??;
     assert!(!socket.exists());
     Ok(())
+}
+
+/// Repeats a probe until its answer ends with this line.
+async fn await_answer(
+    store: &Store<service::Tables>,
+    path: &str,
+    line: &str,
+) -> Result<(), Failure> {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let address = listener.local_addr()?;
+    tokio::spawn(axum::serve(listener, Inspector::new(store).monitoring()).into_future());
+    let began = std::time::Instant::now();
+    loop {
+        let (mut stream, mut answer) = (
+            tokio::net::TcpStream::connect(address).await?,
+            String::new(),
+        );
+        stream
+            .write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())
+            .await?;
+        stream.read_to_string(&mut answer).await?;
+        if answer.lines().last() == Some(line) {
+            return Ok(());
+        }
+        assert!(began.elapsed() < Duration::from_mins(1), "{path}: {answer}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// Such a pod was ready, so the disruption budget allowed an eviction that stopped all writes.
+#[tokio::test]
+async fn a_pod_without_a_vote_is_not_ready() -> Result<(), Failure> {
+    let (_, probe) = include_str!("manifest.yaml")
+        .split_once("readinessProbe")
+        .ok_or("no probe")?;
+    let mut words = probe.split([' ', ',', '"']);
+    let path = words.find(|word| word.starts_with('/')).ok_or("no path")?;
+    let cluster = TestCluster::start(Store::<service::Tables>::new);
+    let (leader, pod) = (cluster.leader(), cluster.follower());
+    await_answer(&pod.store, path, "ok").await?;
+    leader.raft.demote(pod.id).await?;
+    await_answer(&pod.store, path, "this member has no vote").await?;
+    await_answer(&pod.store, "/readyz", "ok").await?;
+    leader.raft.promote(pod.id).await?;
+    await_answer(&pod.store, path, "ok").await?;
+    // A store without members needs no vote.
+    await_answer(&Store::new(Loopback::new())?, path, "ok").await
 }

@@ -14,6 +14,7 @@ metadata: { name: jobs-backup, namespace: prod }
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: { name: jobs-backup, namespace: prod }
+# `pods/exec` allows any command in these pods, including a restore and reading their key.
 rules:
   - { apiGroups: [""], resources: [services], resourceNames: [jobs-api], verbs: [get] }
   - { apiGroups: [""], resources: [pods], verbs: [get, list, watch] }
@@ -40,6 +41,7 @@ spec:
         spec:
           restartPolicy: Never
           serviceAccountName: jobs-backup
+          automountServiceAccountToken: false # Only `receive` gets the token.
           securityContext:
             runAsNonRoot: true
             runAsUser: 1000
@@ -57,6 +59,7 @@ spec:
                   drop: [ALL]
               volumeMounts:
                 - { name: received, mountPath: /received }
+                - { name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
           containers:
             - name: keep
               image: jobs:1
@@ -87,3 +90,10 @@ spec:
           volumes:
             - { name: received, emptyDir: {} }
             - { name: backups, persistentVolumeClaim: { claimName: jobs-backups } }
+            - name: token
+              projected:
+                sources:
+                  - serviceAccountToken: { path: token }
+                  - configMap: { name: kube-root-ca.crt }
+                  - downwardAPI:
+                      items: [{ path: namespace, fieldRef: { fieldPath: metadata.namespace } }]

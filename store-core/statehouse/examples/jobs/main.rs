@@ -188,7 +188,11 @@ async fn main() {
 async fn serve() -> Result<(), Failure> {
     // Before the start, because the first process of a container ignores a signal without a handler.
     let shutdown = Shutdown::on_sigterm(std::time::Duration::from_secs(5))?;
-    let store = open("data")?;
+    let start = tokio::task::spawn_blocking(|| open("data"));
+    let store = tokio::select! {
+        started = start => started??,
+        () = shutdown.begun() => std::process::exit(0), // An interrupted start is as safe as a crash.
+    };
     let watched = store.clone();
     std::thread::spawn(move || watch_workers(&watched, |all| println!("{} workers", all.len())));
     let reconciler = Reconciler::new(&store, Job::BY_STATE.eq(&State::Waiting));

@@ -174,7 +174,7 @@ pub trait Proposer<T>: Send + Sync + 'static {
             .is_none_or(|inner| (inner.encodes_payloads)(inner.proposer))
     }
 
-    /// For our logs on disk: the only process that may write. A store asks once after the start, and then refuses the writes of a forked child.
+    /// For our logs on disk: the process that has opened the log. A store asks once, and then refuses the calls of a forked child.
     #[doc(hidden)]
     fn process(&self) -> Option<Process> {
         let inner = self.wrapped()?;

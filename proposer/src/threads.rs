@@ -2,8 +2,9 @@
 
 use std::sync::{LazyLock, Mutex};
 use std::thread::{self, Builder, JoinHandle, ThreadId};
-use std::{env, io};
+use std::{env, io, mem};
 
+use crate::process::Process;
 use crate::sync::lock;
 
 /// Encoding, decoding and dropping an object are recursive. This is what the nesting limit of `store-core` assumes. Unused stack takes no
@@ -41,6 +42,7 @@ pub fn not_started(error: io::Error) -> io::Error {
 #[derive(Debug)]
 pub struct Joinable {
     id: ThreadId,
+    process: Process,
     handle: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -50,6 +52,7 @@ impl Joinable {
     pub fn new(handle: JoinHandle<()>) -> Self {
         Self {
             id: handle.thread().id(),
+            process: Process::current(),
             handle: Mutex::new(Some(handle)),
         }
     }
@@ -64,6 +67,15 @@ impl Joinable {
                 let _ = handle.join();
                 clean_up();
             }
+        }
+    }
+}
+
+impl Drop for Joinable {
+    /// A forked child must not detach the thread, because the handle may name a thread of its own by now.
+    fn drop(&mut self) {
+        if !self.process.is_current() {
+            mem::forget(mem::take(&mut self.handle));
         }
     }
 }

@@ -7,8 +7,7 @@ use std::fs::File;
 use std::io::{self, BufRead, Read, Write};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use crate::Stamp;
 use crate::disk::file_error::{FileResult as _, Operation};
@@ -17,6 +16,7 @@ use crate::disk::flush::{flush_data, flush_file};
 use crate::disk::mode::{Mode, Tampered};
 use crate::disk::record::unsupported;
 use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
+use crate::process::Process;
 
 const STAMP: Stamp = Stamp::new(*b"STATEENC", 1);
 /// Content of a chunk in bytes. It stays in the processor's cache between the read and its use.
@@ -32,7 +32,8 @@ pub struct StoredFile {
     file: File,
     cipher: Option<Cipher>,
     bytes: u64,
-    is_erased_on_drop: AtomicBool,
+    /// The process whose drop erases the file. A forked child must leave it to the readers in its parent.
+    erased_by: OnceLock<Process>,
 }
 
 /// A file that is being written. Discard it after an error.
@@ -72,7 +73,7 @@ impl StoredFile {
             file,
             cipher,
             bytes,
-            is_erased_on_drop: false.into(),
+            erased_by: OnceLock::new(),
         };
         stored.read_chunk(bytes, &mut Vec::new())?;
         Ok(Arc::new(stored))
@@ -92,7 +93,7 @@ impl StoredFile {
 
     /// Overwrites the file once its last reader is done. It must have been replaced durably.
     pub fn erase_on_drop(&self) {
-        self.is_erased_on_drop.store(true, Ordering::Relaxed);
+        self.erased_by.get_or_init(Process::current);
     }
 
     /// Reads a part of the content.
@@ -131,7 +132,7 @@ impl StoredFile {
 
 impl Drop for StoredFile {
     fn drop(&mut self) {
-        if *self.is_erased_on_drop.get_mut() {
+        if self.erased_by.get().is_some_and(|it| it.is_current()) {
             erase(&self.file);
         }
     }
@@ -152,7 +153,7 @@ impl NewFile {
                 file,
                 cipher,
                 bytes: 0,
-                is_erased_on_drop: false.into(),
+                erased_by: OnceLock::new(),
             },
             chunk: Vec::new(),
         })

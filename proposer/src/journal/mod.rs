@@ -14,7 +14,7 @@ mod writer;
 use std::panic::resume_unwind;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -39,7 +39,6 @@ use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
 use crate::journal::recover::{Recovered, recover};
 use crate::journal::writer::{SharedWriter, Writer, caller};
-use crate::process::Process;
 use crate::running_time::RunningTime;
 use crate::sync::lock;
 use crate::tail::Tail;
@@ -58,8 +57,6 @@ struct AnyJournal {
     thread: Mutex<Option<Arc<Joinable>>>,
     /// The backup with which the journal begins.
     backup: Option<PathBuf>,
-    /// Set by the start, which creates the threads.
-    process: OnceLock<Process>,
 }
 
 /// Counters of a journal.
@@ -162,11 +159,16 @@ impl AnyJournal {
             writer: Arc::default(),
             thread: Mutex::new(None),
             backup: None,
-            process: OnceLock::new(),
         })
     }
 
     fn stats(&self) -> JournalStats {
+        if let Err(reason) = self.check_process() {
+            return JournalStats {
+                failure: Some(reason.to_string()),
+                ..JournalStats::default()
+            };
+        }
         let stats = lock(&self.shared.stats).clone();
         let save_error = lock(&self.shared.log_stats).checkpoint_error.clone();
         let failure = match &*lock(&self.shared.intake) {
@@ -183,10 +185,11 @@ impl AnyJournal {
     }
 
     fn check_process(&self) -> Result<(), AbortReason> {
-        self.process.get().map_or(Ok(()), |own| own.check())
+        self.shared.state_dir.process.check()
     }
 
     fn overdue_flush(&self) -> Option<Duration> {
+        self.check_process().ok()?;
         let since = lock(&self.shared.writing_since);
         let waited = self.shared.clock.elapsed().saturating_sub((*since)?);
         (waited >= FLUSH_OVERDUE_AFTER).then_some(waited)
@@ -220,13 +223,14 @@ impl AnyJournal {
 
     /// Uses another thread, because the caller may have a smaller stack than the writer of the objects had.
     fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
-        self.process.get_or_init(Process::current);
+        let state_dir = &self.shared.state_dir;
+        state_dir.process.check_start(state_dir.path().display())?;
         thread::scope(|scope| {
             let thread =
                 threads::builder("journal-start").spawn_scoped(scope, || self.start_here(replica));
             let thread = thread
                 .map_err(threads::not_started)
-                .map_err(failed(self.shared.state_dir.path()))?;
+                .map_err(failed(state_dir.path()))?;
             thread.join().unwrap_or_else(|panic| resume_unwind(panic))
         })
     }
@@ -342,10 +346,7 @@ impl AnyJournal {
 
     fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
         let refused = |proposal, reason| Err(Rejected { proposal, reason });
-        // Only an idle journal lets its caller write. A busy one saves the system call, because a child could commit nothing anyway.
-        if self.shared.in_flight.load(Ordering::Acquire) == 0
-            && let Err(reason) = self.check_process()
-        {
+        if let Err(reason) = self.check_process() {
             return refused(proposal, reason);
         }
         let id = proposal.id;
@@ -413,6 +414,8 @@ impl AnyJournal {
         through: Version,
         bytes: usize,
     ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+        let own = self.check_process();
+        own.map_err(|reason| HistoryError::Failed(reason.to_string()))?;
         self.shared.history.between(
             &self.shared.state_dir.vault,
             after,

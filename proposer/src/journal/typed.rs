@@ -35,8 +35,10 @@ use crate::{
 /// commit). A background thread writes checkpoints, called *saved states*, so that the log can be compacted. `docs/journal.md` in the
 /// repository describes crash recovery and disk use.
 ///
-/// Only one process can use a directory at a time. In a forked child, nothing commits, and stopping does nothing. So start the journal after
-/// a fork. Dropping a journal stops it.
+/// Only one process can use a directory at a time. Dropping a journal stops it.
+///
+/// A journal belongs to the process that has opened it. In a forked child, the start and all other calls fail, and stopping or dropping the
+/// journal touches no file. So a daemon forks first, and then opens the journal.
 pub struct Journal<T: Payload>(AnyJournal, PhantomData<fn() -> T>);
 
 impl<T: Payload> Journal<T> {
@@ -181,6 +183,7 @@ impl<T: Payload> Proposer<T> for Journal<T> {
     }
 
     fn log_stats(&self) -> Option<LogStats> {
+        self.0.check_process().ok()?;
         Some(lock(&self.0.shared.log_stats).clone())
     }
 
@@ -193,7 +196,7 @@ impl<T: Payload> Proposer<T> for Journal<T> {
     }
 
     fn process(&self) -> Option<Process> {
-        self.0.process.get().copied()
+        Some(self.0.shared.state_dir.process)
     }
 
     fn stop(&self) {

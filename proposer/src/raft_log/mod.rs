@@ -19,8 +19,6 @@ mod stopped;
 mod takeover;
 mod writer;
 
-use std::fmt;
-use std::io;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -28,6 +26,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
+use std::{fmt, io, mem};
 
 use bytes::Bytes;
 
@@ -536,6 +535,10 @@ impl LogCore {
 
 impl Drop for RaftLog {
     fn drop(&mut self) {
+        if !self.core.state_dir.process.is_current() {
+            // A forked child has no thread to wake or to join. That thread's share of the core keeps the files from being cut.
+            return mem::forget((self.wake.take(), self.thread.take()));
+        }
         self.wake = None;
         if let Some(thread) = self.thread.take()
             // A callback on the log thread may drop the log.

@@ -128,6 +128,14 @@ impl<S: Schema> Backup<S> {
         self,
         write: impl FnOnce(&Snapshot<S>, Option<&Key>) -> Result<T, BackupError> + Send + 'static,
     ) -> PendingBackup<T> {
+        let outcome = Arc::new(Outcome {
+            result: Mutex::new(None),
+            ticket: Ticket::default(),
+        });
+        if let Err(reason) = self.store.check_process() {
+            outcome.set(Ok(Err(BackupError::Io(io::Error::other(reason)))));
+            return PendingBackup(outcome);
+        }
         let work = move || {
             let state = if self.allows_stale {
                 self.store.view()
@@ -142,10 +150,6 @@ impl<S: Schema> Backup<S> {
             drop(self.store);
             write(&state, key.as_ref())
         };
-        let outcome = Arc::new(Outcome {
-            result: Mutex::new(None),
-            ticket: Ticket::default(),
-        });
         let of_thread = Arc::clone(&outcome);
         let thread = proposer::threads::builder("backup");
         let spawned = thread.spawn(move || of_thread.set(catch_unwind(AssertUnwindSafe(work))));
@@ -183,7 +187,7 @@ pub enum BackupError {
         /// Why not.
         source: io::Error,
     },
-    /// The stream could not be written, or the thread could not be started.
+    /// The stream could not be written, the thread could not be started, or the caller is a forked child.
     #[error("cannot write the backup: {0}")]
     Io(io::Error),
 }

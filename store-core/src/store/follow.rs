@@ -176,6 +176,11 @@ impl<S: Schema> Follow<S> {
         let store = || (self.store)().ok_or(WatchEnd::Closed);
         loop {
             self.stage = match &mut self.stage {
+                Stage::Snapshot | Stage::Resume(_)
+                    if let Err(reason) = store()?.check_process() =>
+                {
+                    Stage::Ended(WatchEnd::Failed(reason))
+                }
                 Stage::Snapshot if !store()?.has_state() => {
                     Stage::Behind(None, store()?.wait_for(Version::ZERO))
                 }

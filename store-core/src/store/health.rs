@@ -14,6 +14,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     #[must_use]
     pub fn stats(&self) -> Stats {
         let shared = &self.inner.shared;
+        if self.check_process().is_err() {
+            return Stats::idle(shared.committed_version());
+        }
         let watches = shared.watchers.subscribers();
         let waiting_for_lock = shared.writer_lock.waiting();
         let overdue_flush = self.inner.proposer.overdue_flush();
@@ -104,4 +107,25 @@ pub struct Stats {
     pub state_bytes: Option<u64>,
     /// The [quota](Store::set_quota) for that size.
     pub quota: Option<u64>,
+}
+
+impl Stats {
+    /// Returns the statistics for a forked child, which may never get the locks of the counters.
+    const fn idle(version: Version) -> Self {
+        Self {
+            version,
+            transactions: 0,
+            in_flight: 0,
+            in_flight_bytes: 0,
+            waiting_writers: 0,
+            waiting_for_lock: 0,
+            history_changes: 0,
+            history_bytes: 0,
+            watches: 0,
+            watch_misses: 0,
+            overdue_flush: None,
+            state_bytes: None,
+            quota: None,
+        }
+    }
 }

@@ -74,7 +74,12 @@ use crate::schema::changes::Changes;
 /// A clone is another handle of the same store. Dropping the last handle stops the log, as does [`Store::close`]. The type is `Store<S>` on
 /// every log.
 ///
-/// A store on a `Journal` or a `Raft` member belongs to the process that has opened it. In a forked child, each write fails.
+/// # Forks
+/// A store on a `Journal` or a `Raft` member belongs to the process that has opened that log. So a daemon forks first, and then opens both.
+///
+/// In a forked child, opening the store fails, and so does each write, linearizable read, backup, wait and new watch. Closing or dropping
+/// the store touches no file, and [`view`](Self::view) returns the state at the fork. The child must not change indexes or limits, or wait
+/// on a watch or another handle from before the fork, because those calls may block for ever.
 pub struct Store<S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
     inner: Arc<Inner<S>>,
     log: PhantomData<fn() -> P>,
@@ -85,7 +90,7 @@ struct Inner<S: Schema> {
     proposer: AnyProposer<Changes<S>>,
     /// Set once the log has said so, so that readers need not ask it again.
     has_state: AtomicBool,
-    /// The only process that may write, if the log has one.
+    /// The only process that may use the log, if the log has one.
     process: Option<Process>,
 }
 

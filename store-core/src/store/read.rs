@@ -54,7 +54,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             let verdict = answer.map_or_else(Verdict::Aborted, |()| Verdict::Committed);
             complete_all([(answered, verdict)]);
         });
-        let (role, _) = state.pipeline().attempt();
+        let role = self
+            .check_process()
+            .map_or_else(Role::Ended, |()| state.pipeline().attempt().0);
         match self.proposer().quorum() {
             Some(quorum) if !matches!(role, Role::Ended(_)) => {
                 quorum.catch_up(role.term(), confirmation);
@@ -72,6 +74,11 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// It also waits until this member [has a state](Snapshot::has_state). To wait only for that, pass [`Version::ZERO`].
     pub fn wait_for(&self, version: Version) -> WaitFor {
+        if let Err(reason) = self.check_process() {
+            let ended = Arc::<Versions>::default();
+            ended.end(&reason);
+            return Versions::wait_for(&ended, version.max(Version::new(1)), || Version::ZERO);
+        }
         let shared = &self.inner.shared;
         let reached = Versions::wait_for(&shared.versions, version, || shared.committed_version());
         if self.has_state() {

@@ -53,6 +53,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         mut out: impl Write,
         mut tell: impl FnMut(Progress),
     ) -> io::Result<LogPosition> {
+        self.check_process().map_err(io::Error::other)?;
         if !self.has_state() {
             return Err(io::Error::other(NO_STATE));
         }
@@ -96,7 +97,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         mut from: impl Read,
         mut tell: impl FnMut(Progress),
     ) -> Result<Version, RestoreStateError> {
-        self.restore_backup(&mut from, self.proposer().key().as_ref(), &mut tell)
+        self.restore_backup(&mut from, None, &mut tell)
     }
 
     /// Like [`Store::restore`], for a backup that is encrypted with another key than this store's log.
@@ -108,7 +109,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         mut from: impl Read,
         key: &Key,
     ) -> Result<Version, RestoreStateError> {
-        self.restore_backup(&mut from, Some(key), &mut |_| {})
+        self.restore_backup(&mut from, Some(key.clone()), &mut |_| {})
     }
 
     /// For `store-cli`: like [`Store::restore`], but first shows `confirm` the saved state, and the fields that this program drops of it.
@@ -121,10 +122,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         inspection: Inspection,
         confirm: &mut dyn FnMut(&Snapshot<S>, &DroppedFields) -> bool,
     ) -> Result<Option<Version>, RestoreStateError> {
-        let (key, dropped) = (
-            key.or_else(|| self.proposer().key()),
-            Mutex::new(DroppedFields::new()),
-        );
+        let dropped = Mutex::new(DroppedFields::new());
         let inspect = |object: &S::Any, record: &Record<'_>| {
             for path in inspection.dropped_from::<S>(object, record) {
                 let mut dropped = lock(&dropped);
@@ -133,7 +131,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                 }
             }
         };
-        let saved = Arc::new(self.read_saved(from, key.as_ref(), &inspect, &mut |_| {})?);
+        let saved = Arc::new(self.read_saved(from, key, &inspect, &mut |_| {})?);
         let is_confirmed = confirm(&Snapshot::new(Arc::clone(&saved)), &lock(&dropped));
         is_confirmed.then(|| self.restore_saved(&saved)).transpose()
     }
@@ -141,20 +139,22 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     fn restore_backup(
         &self,
         from: &mut dyn Read,
-        key: Option<&Key>,
+        key: Option<Key>,
         tell: Tell<'_>,
     ) -> Result<Version, RestoreStateError> {
         self.restore_saved(&self.read_saved(from, key, &|_, _| {}, tell)?)
     }
 
-    /// Returns a saved state, which shares its equal objects with the current state.
+    /// Returns a saved state, which shares its equal objects with the current state. The key defaults to that of the log.
     fn read_saved(
         &self,
         from: &mut dyn Read,
-        key: Option<&Key>,
+        key: Option<Key>,
         inspect: &(dyn Fn(&S::Any, &Record<'_>) + Sync),
         tell: Tell<'_>,
     ) -> Result<Root<S>, RestoreStateError> {
+        self.check_process().map_err(TransactionError::Aborted)?;
+        let key = key.or_else(|| self.proposer().key());
         let usage = self.shared().pipeline().usage();
         let intake = usage.and_then(Intake::<S>::new).map(Mutex::new);
         let view = self.view();
@@ -165,7 +165,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             let is_needed = intake.as_ref().is_none_or(|it| lock(it).admits(&object));
             is_needed.then_some(object)
         };
-        let (saved, _) = read_backup::<S>(from, key, &keep, tell)?;
+        let (saved, _) = read_backup::<S>(from, key.as_ref(), &keep, tell)?;
         match intake.and_then(|it| lock(&it).refusal()) {
             Some(reason) => Err(TransactionError::Aborted(reason).into()),
             None => Ok(saved),

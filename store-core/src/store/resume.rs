@@ -19,7 +19,11 @@ use crate::watch::subscription::{Live, Part, Source, Subscription, WatchEnd};
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Watches all commits from now on. Prefer it to `Store::follow` if you need no snapshot, and want an error when you fall behind.
     pub fn watch(&self, watch: Watch<S>) -> Subscription<S> {
-        Subscription::new(VecDeque::new(), Source::Live(self.subscribe(watch)))
+        let source = match self.check_process() {
+            Ok(()) => Source::Live(self.subscribe(watch)),
+            Err(reason) => Source::Ended(WatchEnd::Failed(reason)),
+        };
+        Subscription::new(VecDeque::new(), source)
     }
 
     /// Returns the committed state, and a watch of all commits after it. Prefer it to `Store::follow` if a gap must be an error.
@@ -29,6 +33,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Like [`Store::view`], it cannot wait, so check [`Snapshot::has_state`]. `Store::follow` waits for a state.
     #[must_use = "dropping the subscription ends the watch"]
     pub fn view_and_watch(&self, watch: Watch<S>) -> (Snapshot<S>, Subscription<S>) {
+        if self.check_process().is_err() {
+            return (self.view(), self.watch(watch));
+        }
         let mut live = self.subscribe(watch);
         let view = self.view();
         live.skip_through(view.version());
@@ -84,6 +91,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     /// Fails without a state. `Compacted` would tell the caller to read the empty tables.
     fn require_history(&self) -> Result<(), HistoryError> {
+        let own = self.check_process();
+        own.map_err(|reason| HistoryError::Failed(reason.to_string()))?;
         self.has_state().then_some(()).ok_or(HistoryError::NoState)
     }
 

@@ -26,6 +26,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// A transaction is proposed only in the term in which it has begun. So its closure can call this method to limit it to one term.
     #[must_use]
     pub fn leading_term(&self) -> Option<Term> {
+        self.check_process().ok()?;
         let own = self.shared().pipeline().fencing_token()?;
         self.cluster().map_or(Some(own), Cluster::leading_term)
     }
@@ -38,6 +39,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// # Cancel safety
     /// Cancelling this loses nothing.
     pub async fn wait_for_other_term(&self, known: Option<Term>) -> Result<Option<Term>, Closed> {
+        self.check_process().map_err(|reason| Closed { reason })?;
         loop {
             // Subscribe before the check, so that no change is missed.
             let changed = self.next_change();

@@ -491,6 +491,9 @@ impl Settings {
 
     /// Returns the transport and the storage. Checks all settings before it creates a file.
     fn open(&self) -> Result<(Arc<dyn Transport>, Storage), StartError> {
+        if let Some(storage) = self.storage.as_ref().or(self.opened.as_ref()) {
+            storage.process.check_start(&storage.name)?;
+        }
         if self.backup_key.is_some() && self.backup.is_none() {
             return Err(invalid("`backup_key` needs `backup`"));
         }

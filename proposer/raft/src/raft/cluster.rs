@@ -14,7 +14,7 @@ use crate::shared::intake::STATE_BYTES_MAX;
 
 impl<T: Payload> Cluster for Raft<T> {
     fn leading_term(&self) -> Option<Term> {
-        self.shared.leading_term()
+        Self::leading_term(self)
     }
 
     fn has_state(&self) -> bool {
@@ -34,6 +34,9 @@ impl<T: Payload> Cluster for Raft<T> {
     }
 
     fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
+        if let Err(reason) = self.process.check() {
+            return Box::pin(async move { Err(ForwardError::Undelivered(reason.to_string())) });
+        }
         // Not through the queue: a request that ends with the member's thread has an unknown outcome.
         if self.shared.is_removed() {
             let refused = ForwardError::Undelivered(AbortReason::Removed.to_string());
@@ -62,6 +65,9 @@ impl<T: Payload> Cluster for Raft<T> {
     fn stats(&self) -> ClusterStats {
         let mut stats = ClusterStats::default();
         stats.id = self.shared.id;
+        if !self.process.is_current() {
+            return stats;
+        }
         stats.cluster_id = self.cluster_id().map(|id| id.to_string());
         stats.term = self.term();
         stats.elections = lock(&self.shared.elections).count;

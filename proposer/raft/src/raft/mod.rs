@@ -70,14 +70,17 @@ use crate::transport::Transport;
 /// | change the key of the directory | [`set_key`](Self::set_key) | |
 ///
 /// Dropping the last handle stops the member.
+///
+/// A member belongs to the process that has opened its storage. In a forked child, the start and all requests fail, the member counts as
+/// not running, and dropping it touches no file. So a daemon forks first, and then opens the member.
 pub struct Raft<T: Payload> {
     pub(crate) shared: Arc<MemberState>,
     /// Taken by the start.
     pub(crate) setup: Mutex<Option<Setup>>,
     running: Mutex<Option<Running>>,
     thread: OnceLock<Joinable>,
-    /// The process that has that thread.
-    process: OnceLock<Process>,
+    /// The process that has opened the storage. Check it before taking a lock, which a forked child may never get.
+    process: Process,
     /// Held while a thread of the user changes the key.
     key_change: Mutex<()>,
     /// The keys of the directory. A backup may ask for them after the member has stopped.
@@ -129,6 +132,7 @@ impl<T: Payload> Raft<T> {
     /// cluster yet, or has stopped.
     #[must_use]
     pub fn cluster_id(&self) -> Option<ClusterId> {
+        self.process.check().ok()?;
         let unstarted = lock(&self.setup)
             .as_ref()
             .and_then(|setup| setup.storage.cluster_id());
@@ -188,7 +192,9 @@ impl<T: Payload> Raft<T> {
     /// Members tell each other their addresses. If all have moved at once, give each the address of one of the others. When there is a
     /// leader again, store the new addresses with [`Raft::add`].
     pub fn look_for(&self, id: MemberId, address: impl Into<String>) {
-        self.shared.peers.suggest(id.get(), address.into());
+        if self.process.is_current() {
+            self.shared.peers.suggest(id.get(), address.into());
+        }
     }
 
     /// Keeps this member running if the cluster [removes](Raft::remove) it. Call it before the start.
@@ -219,6 +225,9 @@ impl<T: Payload> Raft<T> {
     /// A process that was paused notices only afterwards, so fence with [`Raft::leading_term`].
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
+        if !self.process.is_current() {
+            return watch::Sender::default().subscribe();
+        }
         self.shared.reported.subscribe()
     }
 
@@ -229,6 +238,7 @@ impl<T: Payload> Raft<T> {
     /// [restores and forced new clusters](crate#fencing).
     #[must_use]
     pub fn leading_term(&self) -> Option<Term> {
+        self.process.check().ok()?;
         self.shared.leading_term()
     }
 
@@ -274,6 +284,7 @@ impl<T: Payload> Raft<T> {
     /// # Blocking
     /// Blocks until all files are converted. Commits continue meanwhile.
     pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        self.process.check().map_err(io::Error::other)?;
         let _change = lock(&self.key_change);
         self.ask(|member| Arc::clone(&member.states))
             .ok_or_else(|| {
@@ -345,7 +356,7 @@ impl<T: Payload> Raft<T> {
             Arc::clone(&storage.stored),
             confirm,
         );
-        let vault = storage.vault.clone();
+        let (vault, process) = (storage.vault.clone(), storage.process);
         let setup = Setup {
             transport,
             storage,
@@ -358,7 +369,7 @@ impl<T: Payload> Raft<T> {
             setup: Mutex::new(Some(setup)),
             running: Mutex::new(None),
             thread: OnceLock::new(),
-            process: OnceLock::new(),
+            process,
             key_change: Mutex::default(),
             vault,
             payload: PhantomData,
@@ -375,6 +386,7 @@ impl<T: Payload> Raft<T> {
 
     /// Returns `None` if the member is not running.
     fn ask<A>(&self, question: impl FnOnce(&Member) -> A) -> Option<A> {
+        self.process.check().ok()?;
         Some(question(lock(&self.running).as_ref()?.member.get()?))
     }
 
@@ -403,6 +415,10 @@ impl<T: Payload> Raft<T> {
         F: Future<Output = Result<A, RequestError>> + Send + 'static,
     {
         let (sender, receiver) = oneshot::channel();
+        if let Err(reason) = self.process.check() {
+            let _ = sender.send(Err(RequestError::Failed(reason.to_string())));
+            return Request(receiver);
+        }
         let mut reply = Reply {
             sender: Some(sender),
             shared: Arc::clone(&self.shared),
@@ -423,8 +439,9 @@ impl<T: Payload> Raft<T> {
 
 impl<T: Payload> Proposer<T> for Raft<T> {
     fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+        self.process
+            .check_start(format_args!("the storage of member {}", self.shared.id))?;
         let setup = lock(&self.setup).take().ok_or(StartError::Started)?;
-        self.process.get_or_init(Process::current);
         let shared = Arc::clone(&self.shared);
         let (sender, started) = mpsc::channel();
         let thread = threads::builder("raft")
@@ -449,6 +466,9 @@ impl<T: Payload> Proposer<T> for Raft<T> {
     }
 
     fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+        if let Err(reason) = self.process.check() {
+            return Err(Rejected { proposal, reason });
+        }
         erased::propose(proposal, |proposal| {
             let ended = self.shared.accept(proposal)?;
             drop(ended);
@@ -475,6 +495,8 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         through: Version,
         bytes: usize,
     ) -> Result<Vec<Change<T>>, HistoryError> {
+        let own = self.process.check();
+        own.map_err(|reason| HistoryError::Failed(reason.to_string()))?;
         let encoded = lock(&self.shared.history).between(after, through)?;
         let (mut changes, mut size) = (Vec::new(), 0);
         for Change {
@@ -507,10 +529,12 @@ impl<T: Payload> Proposer<T> for Raft<T> {
     }
 
     fn overdue_flush(&self) -> Option<Duration> {
+        self.process.check().ok()?;
         self.shared.peers.flushes.overdue()
     }
 
     fn log_stats(&self) -> Option<LogStats> {
+        self.process.check().ok()?;
         // Only a storage on disk has a vault.
         self.vault.as_ref().map(|_| self.shared.log_stats().clone())
     }
@@ -524,12 +548,12 @@ impl<T: Payload> Proposer<T> for Raft<T> {
     }
 
     fn process(&self) -> Option<Process> {
-        self.process.get().copied()
+        Some(self.process)
     }
 
     fn stop(&self) {
         // A forked child has no thread to stop, and must not wake that of its parent.
-        if self.process.get().is_some_and(|own| own.check().is_err()) {
+        if !self.process.is_current() {
             return;
         }
         lock(&self.shared.intake).end(AbortReason::Stopped);
@@ -550,7 +574,11 @@ impl<T: Payload> Drop for Raft<T> {
 
 impl<T: Payload> fmt::Debug for Raft<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let role = match lock(&self.shared.intake).role() {
+        let role = self
+            .process
+            .check()
+            .map_or_else(Role::Ended, |()| lock(&self.shared.intake).role().clone());
+        let role = match role {
             Role::New => "not started".to_owned(),
             Role::Leader(term) => format!("leader of term {term}"),
             Role::Follower(_) => "follower".to_owned(),

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use proposer::erased::{PayloadType, Proposal, Rejected};
+use proposer::process::Process;
 use proposer::{AbortReason, Confirmation, LogPosition, LogStats, Quorum, Tail, Term};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Notify, watch};
@@ -35,6 +36,8 @@ use crate::shared::stored_positions::Stored;
 pub(crate) struct MemberState {
     /// The ID of this member.
     pub(crate) id: u64,
+    /// Only this process has the thread that answers confirmations.
+    process: Process,
     pub(crate) options: RaftOptions,
     pub(crate) payloads: PayloadType,
     /// Locked for short decisions only, never during a call of the replica.
@@ -131,6 +134,7 @@ impl MemberState {
         let history = Tail::new(LogPosition::default(), 0, 0);
         Self {
             id,
+            process: Process::current(),
             options,
             payloads,
             intake: Mutex::new(Intake::new(disk)),
@@ -332,7 +336,7 @@ impl MemberState {
 
 impl Quorum for MemberState {
     fn confirm(&self, term: Term, confirmation: Confirmation) {
-        let leads = lock(&self.intake).check_leads(term);
+        let leads = (self.process.check()).and_then(|()| lock(&self.intake).check_leads(term));
         if leads.is_err() || self.is_alone() {
             confirmation.answer(leads);
         } else {
@@ -342,7 +346,11 @@ impl Quorum for MemberState {
     }
 
     fn catch_up(&self, leads: Result<Term, AbortReason>, confirmation: Confirmation) {
-        if self.is_alone() && leads.is_ok_and(|term| lock(&self.intake).check_leads(term).is_ok()) {
+        if let Err(reason) = self.process.check() {
+            confirmation.answer(Err(reason));
+        } else if self.is_alone()
+            && leads.is_ok_and(|term| lock(&self.intake).check_leads(term).is_ok())
+        {
             confirmation.answer(Ok(()));
         } else {
             let _ = self.confirm.send((Question::CaughtUp, confirmation));
@@ -350,7 +358,7 @@ impl Quorum for MemberState {
     }
 
     fn raise_term(&self, passed: Term, confirmation: Confirmation) {
-        let leads = lock(&self.intake).term();
+        let leads = (self.process.check()).and_then(|()| lock(&self.intake).term());
         match leads {
             Ok(_) => drop(
                 self.confirm

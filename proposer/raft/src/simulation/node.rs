@@ -250,6 +250,7 @@ impl Node {
             stored: Arc::clone(&self.stored),
             owner: Arc::default(),
             name: address,
+            process: proposer::process::Process::current(),
         };
         let mut member = Raft::builder(self.id)
             .transport(transport)

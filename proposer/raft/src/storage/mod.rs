@@ -23,6 +23,7 @@ use std::sync::Arc;
 use proposer::log::{
     ADVICE, EntryKind, RaftLog, Vault, advise, create_dir, damaged, failed, io_failed, system_error,
 };
+use proposer::process::Process;
 use proposer::{JournalOptions, Key, MemberId, StartError};
 
 use crate::base::cluster_id::ClusterId;
@@ -38,6 +39,8 @@ const STATES: &str = "states";
 const STORED: &str = "stored";
 
 /// The log and the saved states of one member. Clones have the same content.
+///
+/// A storage belongs to the process that has opened it. A forked child cannot start a member on it.
 #[derive(Clone)]
 pub struct Storage {
     pub(crate) log: Arc<dyn Log>,
@@ -50,6 +53,7 @@ pub struct Storage {
     pub(crate) owner: Arc<Owner>,
     /// For error messages.
     pub(crate) name: String,
+    pub(crate) process: Process,
 }
 
 impl Storage {
@@ -112,6 +116,7 @@ impl Storage {
             stored: Arc::new(Stored::open(dir.join(STORED))),
             owner: Arc::new(owner),
             name: dir.display().to_string(),
+            process: Process::current(),
         })
     }
 
@@ -131,6 +136,7 @@ impl Storage {
             stored: Arc::default(),
             owner: Arc::default(),
             name: "the storage in memory".to_owned(),
+            process: Process::current(),
         })
     }
 
@@ -150,6 +156,7 @@ impl Storage {
     /// Returns the address that the log has for a member. Reads the whole log.
     #[doc(hidden)]
     pub fn address_of(&self, member: MemberId) -> io::Result<Option<String>> {
+        self.process.check().map_err(io::Error::other)?;
         let members = self.read_members(&mut |_| {})?;
         Ok(members.and_then(|members| members.get_node(&member.get()).cloned()))
     }
@@ -159,6 +166,7 @@ impl Storage {
     /// # Errors
     /// If the storage is in memory, or the disk fails or is full.
     pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+        self.process.check().map_err(io::Error::other)?;
         self.states.set_key(key).map_err(system_error)
     }
 

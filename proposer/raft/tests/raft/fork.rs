@@ -1,16 +1,17 @@
-//! A forked child cannot write to the log of its parent.
+//! A forked child cannot use a log that its parent has opened.
 
-use std::process;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::thread;
+use std::{fs, io, process};
 
 use ::fork::{Fork, fork, waitpid};
 use futures_util::FutureExt as _;
 use proposer::testing::{Blob, Recorder};
 use proposer::{Journal, JournalOptions, Proposer as _, StartError};
-use proposer_raft::RaftOptions;
+use proposer_raft::{InProcess, Raft, RaftBuilder, RaftOptions, Storage};
 use proposer_testing::in_own_process;
-use store_core::{CreateError, Read as _, Store, WriteTx};
+use store_core::{Changes, CreateError, Read as _, Store, Version, Watch, WriteTx};
 
 use crate::support::*;
 
@@ -18,15 +19,32 @@ use crate::support::*;
 fn in_child(child: impl FnOnce() -> bool) -> bool {
     match fork().unwrap() {
         Fork::Parent(id) => waitpid(id).unwrap() == 0,
-        Fork::Child => {
-            thread::spawn(|| {
-                thread::sleep(PATIENCE);
-                process::abort();
-            });
-            let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(child));
-            process::exit(i32::from(!result.unwrap_or(false)))
-        }
+        Fork::Child => exit_with(child),
     }
+}
+
+/// Ends a forked process with the result of `child`. A panic or a hang is a failure.
+fn exit_with(child: impl FnOnce() -> bool) -> ! {
+    thread::spawn(|| {
+        thread::sleep(PATIENCE);
+        process::abort();
+    });
+    let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(child));
+    process::exit(i32::from(!result.unwrap_or(false)))
+}
+
+fn names_the_fork(error: &impl ToString) -> bool {
+    error.to_string().contains("a forked process")
+}
+
+fn lone_member(storage: Storage) -> RaftBuilder<Changes<Jobs>> {
+    let builder = Raft::builder(ONE).transport(InProcess::new().member("one"));
+    builder.storage(storage)
+}
+
+fn contents(dir: &Path) -> Vec<(Vec<u8>, PathBuf)> {
+    let files = files_in(dir).into_iter();
+    files.map(|it| (fs::read(&it).unwrap(), it)).collect()
 }
 
 /// Forks while another thread holds the writer lock, which the child can therefore never get.
@@ -65,8 +83,33 @@ fn assert_child_is_refused(store: &Store<Jobs>) {
                     .to_string(),
                 store.failure().unwrap().to_string(),
             ];
+            assert!(names_the_fork(&store.view_latest().wait().unwrap_err()));
+            for backup in [store.backup(), store.backup().allow_stale()] {
+                assert!(names_the_fork(
+                    &backup.to_writer(io::sink()).wait().unwrap_err()
+                ));
+            }
+            assert!(names_the_fork(&store.save(io::sink()).unwrap_err()));
+            assert!(names_the_fork(&store.restore(io::empty()).unwrap_err()));
+            assert!(names_the_fork(&store.closed().now_or_never().unwrap()));
+            assert!(names_the_fork(
+                &store.wait_for(Version::new(9)).wait().unwrap_err()
+            ));
+            let term = store.wait_for_other_term(None).now_or_never().unwrap();
+            assert!(names_the_fork(&term.unwrap_err()) && store.leading_term().is_none());
+            let (all, position) = (Watch::everything, store.view().position());
+            assert!(names_the_fork(&store.watch(all()).recv().unwrap_err()));
+            assert!(names_the_fork(
+                &store.view_and_watch(all()).1.recv().unwrap_err()
+            ));
+            assert!(names_the_fork(
+                &store.watch_from(position, all()).unwrap_err()
+            ));
+            assert!(names_the_fork(
+                &store.follow(all()).after(position).recv().unwrap_err()
+            ));
             store.close();
-            errors.iter().all(|it| it.contains("a forked process"))
+            errors.iter().all(names_the_fork)
         });
         end.send(()).unwrap();
         assert!(is_refused);
@@ -102,4 +145,91 @@ fn a_child_is_refused_and_leaves_its_parent_alone() {
     }));
     let again = Journal::<Blob>::open(&alone, options());
     assert!(matches!(again, Err(StartError::Locked { .. })), "{again:?}");
+}
+
+/// The child of a member acknowledged writes, and the parent cut them off when it dropped its copy of the log.
+#[test]
+fn a_log_that_was_opened_before_the_fork_does_not_start() {
+    if !in_own_process(
+        "fork::a_log_that_was_opened_before_the_fork_does_not_start",
+        &[],
+    ) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let storage = |name| Storage::open(dir.path().join(name)).unwrap();
+    let mut logs = Some((
+        Journal::open(dir.path().join("journal"), JournalOptions::default()).unwrap(),
+        lone_member(storage("member")).bootstrap().unwrap(),
+        storage("storage"),
+    ));
+    let before = contents(dir.path());
+    assert!(in_child(|| {
+        let (journal, raft, storage) = logs.take().unwrap();
+        assert!(names_the_fork(&Store::<Jobs>::new(journal).unwrap_err()));
+        assert!(names_the_fork(&Store::new(raft).unwrap_err()));
+        assert!(names_the_fork(&storage.set_key(None).unwrap_err()));
+        names_the_fork(&lone_member(storage).bootstrap().unwrap_err())
+    }));
+    assert!(contents(dir.path()) == before);
+    let (journal, raft, _) = logs.unwrap();
+    for store in [Store::new(journal), Store::new(raft)] {
+        store
+            .unwrap()
+            .update(|tx| tx.create(Job::new("parent")))
+            .unwrap();
+    }
+}
+
+/// Requests waited for ever for the member's thread, which a child does not have.
+#[test]
+fn a_running_member_refuses_the_requests_of_a_child_which_may_drop_it() {
+    let name = "fork::a_running_member_refuses_the_requests_of_a_child_which_may_drop_it";
+    if !in_own_process(name, &[]) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let open = || {
+        let raft = lone_member(Storage::open(&dir).unwrap()).bootstrap();
+        let raft = std::sync::Arc::new(raft.unwrap());
+        (Store::new(std::sync::Arc::clone(&raft)).unwrap(), raft)
+    };
+    let create = |store: &Store<Jobs>, id| store.update(|tx| tx.create(Job::new(id))).unwrap();
+    let mut member = Some(open());
+    create(&member.as_ref().unwrap().0, "before");
+    assert!(in_child(|| {
+        let (_store, raft) = member.take().unwrap();
+        assert!(raft.leading_term().is_none() && raft.members().is_empty());
+        assert!(names_the_fork(&raft.set_key(None).unwrap_err()));
+        let requests = [raft.catch_up(), raft.compact_now(), raft.remove_member(TWO)];
+        requests
+            .into_iter()
+            .all(|it| names_the_fork(&it.wait().unwrap_err()))
+    }));
+    create(&member.unwrap().0, "after");
+    assert_eq!(open().0.view().len::<Job>(), 2);
+}
+
+/// The child's copy of the descriptor kept the directory locked.
+#[test]
+fn a_child_can_open_a_directory_that_its_parent_has_closed() {
+    if !in_own_process(
+        "fork::a_child_can_open_a_directory_that_its_parent_has_closed",
+        &[],
+    ) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let storage = Storage::open(&dir).unwrap();
+    let (mut closed, closing) = io::pipe().unwrap();
+    match fork().unwrap() {
+        Fork::Parent(id) => {
+            drop((storage, closing));
+            assert_eq!(waitpid(id).unwrap(), 0);
+        }
+        Fork::Child => exit_with(|| {
+            drop((storage, closing));
+            io::copy(&mut closed, &mut io::sink()).is_ok() && Storage::open(&dir).is_ok()
+        }),
+    }
 }

@@ -272,6 +272,8 @@ fn damaged(offset: u64, what: &str) -> RestoreError {
 
 /// Reads and checks a backup file, as the first state of a new history. Does not change the replica.
 ///
+/// Logs a warning, because a forgotten setting and a missing volume would otherwise take a store back in time unnoticed.
+///
 /// # Errors
 /// If the file cannot be read, or the replica rejects it.
 pub fn first_state(
@@ -285,7 +287,15 @@ pub fn first_state(
         })
     };
     let path = file.display().to_string();
-    Ok(state()
-        .map_err(|source| StartError::Restore { path, source })?
-        .0)
+    let (state, _) = state().map_err(|source| StartError::Restore { path, source })?;
+    // Only the logs of Unix start from a file.
+    #[cfg(unix)]
+    tracing::warn!(
+        "starting from the backup {}, which has version {} in epoch {}, and no later writes. If this directory should have had data, stop, \
+         and check that its volume is mounted. Otherwise remove the backup from the settings after this start",
+        file.display(),
+        state.origin().version,
+        state.origin().epoch
+    );
+    Ok(state)
 }

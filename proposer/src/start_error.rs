@@ -85,7 +85,8 @@ pub enum StartError {
     },
     /// The storage belongs to another member of a cluster.
     #[error(
-        "{path}: belongs to member {owner}; start it with the ID {owner}, and give a new member an empty directory"
+        "{path}: belongs to member {owner}; check that this member has its own ID and path, and that its own volume is mounted. \
+         Give a new member an empty directory. Never start a copy of a directory under its owner's ID, because that can lose writes"
     )]
     OtherMember {
         /// The directory.

@@ -73,9 +73,10 @@ pub enum RunError {
     /// The server was about to bootstrap a cluster at an address that belongs to one.
     #[error(
         "a manager at {caller} calls {address} as a member of its cluster, but {} has no state of a manager; no cluster was bootstrapped. \
+         First check --state-dir, and that its volume is mounted. \
          If this manager has lost its disk, add --join with another manager's address and --token with the token of \
-         `statectl cluster join-token manager`, then demote and remove the old node. To bootstrap a new cluster anyway, stop the old managers, or start this server \
-         once with --listen-remote 127.0.0.1:0",
+         `statectl cluster join-token manager`, then demote and remove the old node. To bootstrap a new cluster anyway, which has none of \
+         the old one's data, stop the old managers, or start this server once with --listen-remote 127.0.0.1:0",
         path.display()
     )]
     ClusterExists {
@@ -97,7 +98,8 @@ pub enum RunError {
     },
     /// The state directory is not that of a manager.
     #[error(
-        "{} is not the state directory of a manager, so there is no cluster to continue; start the server without --force-new-cluster",
+        "{} is not the state directory of a manager, so there is no cluster to continue; check --state-dir, and that its volume is \
+         mounted. If they are right, start the server without --force-new-cluster; in an empty directory, it begins with no data",
         path.display()
     )]
     NoManager {

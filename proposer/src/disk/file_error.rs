@@ -102,7 +102,8 @@ pub(crate) fn advice_at_start(error: &io::Error) -> &'static str {
     match Errno::from_io_error(error) {
         Some(Errno::IO) => {
             "; check the disk, and start again. If the error stays, keep the directory, and use an empty one: \
-             remove a member from its cluster and join anew, or else restore a backup"
+             replace a member of a cluster, which loses nothing while the others have a quorum, or else give up the latest writes, \
+             and restore a backup"
         }
         Some(Errno::MFILE | Errno::NFILE) => FREE_DESCRIPTORS,
         _ => "",

@@ -76,7 +76,7 @@ impl From<Tampered> for io::Error {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{}. Keep the directory. If you have a copy of its file `data-key`, put that back. Otherwise nothing in it can be read, so start an empty \
-     directory from your newest backup, which needs only your key",
+     directory from your newest backup, which needs only your key, and gives up all later writes",
     self.what()
 )]
 pub(crate) enum DataKeyError {

@@ -25,7 +25,8 @@ pub(super) fn bootstrap(
     {
         return Err(StartError::Incompatible {
             path: dir.display().to_string(),
-            what: "it already has a state; start without the backup to use that state, or choose an empty directory".to_owned(),
+            what: "it already has a state; start without the backup to keep that state. To go back to the backup, which gives up all \
+                   later writes, choose an empty directory".to_owned(),
         });
     }
     if source.is_dir() {
@@ -54,7 +55,8 @@ fn from_journal(
     let reached = replica.log_position();
     if reached.version == Version::ZERO {
         return Err(refused(
-            "nothing can be salvaged, because no intact file has its first transactions; restore a backup instead",
+            "nothing can be salvaged, because no intact file has its first transactions; check that the path names the complete \
+             directory. Otherwise restore a backup instead, which gives up all later writes",
         ));
     }
     let first = new_epoch(replica, reached, newest).map(|first| replica.apply(first));

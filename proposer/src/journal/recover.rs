@@ -73,7 +73,8 @@ pub(crate) fn recover(
             return Err(StartError::Incomplete {
                 path: state_dir.log_path().display().to_string(),
                 what: format!(
-                    "this directory was in use, but its log and its saved state are missing. {SALVAGE_ADVICE}"
+                    "this directory was in use, but its log and its saved state are missing. First check that its volumes are mounted; \
+                     correcting that loses nothing. {SALVAGE_ADVICE}"
                 ),
             });
         }

@@ -12,12 +12,16 @@ use crate::disk::file_error::advise_if_unreadable;
 use crate::disk::mode::{DataKeyError, Tampered};
 use crate::{NewerFormat, StartError};
 
-/// The only safe advice. A damaged member cannot tell reliably how many others there are, so it covers all cases.
+/// The only safe advice. A damaged member cannot tell reliably how many others there are, so it covers all cases. It names the
+/// step that loses nothing first, and says what each later step gives up.
 ///
 /// The only member of a cluster has nobody to copy from. A saved state is safe for it, because loading one makes the versions leap.
-pub const ADVICE: &str = "Keep this directory, but do not repair it or start from a copy of it. Instead, remove this member from the cluster, \
-    and join anew with an empty directory. If the other members have no quorum, first force a new cluster from one of them. If there is no \
-    other member, bootstrap a new cluster in an empty directory, and load the last state that you saved into it. Before that, \
+pub const ADVICE: &str = "First check that the right volume is mounted, and that the path is right; correcting that loses nothing. \
+    Otherwise keep this directory, but do not repair it or start from a copy of it. If the other members have a quorum, replace this \
+    member, which loses nothing either: join anew with an empty directory and a new ID, and remove the old member, with `member replace` \
+    if your program has it. If they have no quorum, bring the missing members back. Only if that is impossible, force a new cluster from \
+    the member with the newest log, which gives up the writes that it lacks. If there is no other member, bootstrap a new cluster in an \
+    empty directory, and load the last state that you saved into it, which gives up all later writes. Before that, \
     if your program has the subcommand `check`, run it on this directory: it says how to export the intact transactions, which may be newer";
 
 /// Returns the error for a damaged or missing file of a member.

@@ -34,8 +34,10 @@ pub(super) fn recover(
     let path = state_dir.log_path().display().to_string();
     let has_state = saved::newest_bytes(state_dir.path()).map_err(failed(state_dir.path()))? > 0;
     if has_state && files.last().is_none() {
-        let what =
-            format!("a single node saved its state here, but its log is missing. {SALVAGE_ADVICE}");
+        let what = format!(
+            "a single node saved its state here, but its log is missing. First check that its volumes are mounted; correcting \
+             that loses nothing. {SALVAGE_ADVICE}"
+        );
         return Err(StartError::Incomplete { path, what });
     }
     if files.are_missing(state_dir) {

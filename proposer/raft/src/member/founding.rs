@@ -78,7 +78,8 @@ pub(crate) async fn initialize(
     let own = own.await.map_err(cause)?;
     let has_voted = || {
         io::Error::other(
-            "this member has already voted in a cluster; keep its directory, and give it an empty one",
+            "this member has already voted in a cluster; check its volume and its path. If they are right, keep its directory, and \
+             give it an empty one",
         )
     };
     if own.term > 0 && own.voted_for != nobody {
@@ -131,7 +132,8 @@ pub(crate) async fn found(
 
 pub(crate) fn warn_without_journal() {
     tracing::warn!(
-        "no member has a journal to take over, so the cluster begins empty; `take_over_from` prevents that"
+        "no member has a journal to take over, so the cluster begins empty. If there should be one, stop the members, and check their \
+         volumes and paths; `take_over_from` prevents an empty start"
     );
 }
 

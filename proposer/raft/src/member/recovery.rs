@@ -60,7 +60,7 @@ pub(crate) async fn remove_others(
         Some((members, address))
     }) else {
         return Err(io::Error::other(format!(
-            "the log does not list member {id}; check the directory"
+            "the log does not list member {id}; check the ID and the path, and that its own volume is mounted"
         )));
     };
     let others = members.nodes().filter(|(other, _)| **other != id);

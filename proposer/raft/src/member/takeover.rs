@@ -28,7 +28,7 @@ use crate::storage::Storage;
 
 const MISSED: &str = "the other members already have a cluster, which was bootstrapped without this directory. Keep the directory: unless that \
     cluster began with a copy of it, it may have the only copy of its data. To continue with this journal, stop the other members, keep \
-    their directories too, and start them with new ones";
+    their directories too, and start them with new ones. That gives up what their cluster has committed since";
 
 /// Has the member once openraft runs. Only a takeover reports its start before that.
 pub(crate) type MemberSlot = Arc<SetOnce<Arc<Member>>>;

@@ -472,9 +472,9 @@ impl Settings {
             (true, true) => return Ok(Some(Begin::Alone(self.force_of(Some(ended))?))),
             (true, false) => {
                 let what = format!(
-                    "it belongs to cluster {ended}, which `force_new_cluster_from` ends with member {survivor} as the survivor. Keep the \
-                     directory, and add a member with a new ID and an empty one. If nothing was forced, and the cluster is to go on, \
-                     remove that setting"
+                    "it belongs to cluster {ended}, which `force_new_cluster_from` ends with member {survivor} as the survivor. If nothing was \
+                     forced, and the cluster is to go on, remove that setting. Otherwise keep the directory, and add a member with a new ID \
+                     and an empty one, which gives up the writes that the survivor lacks"
                 );
                 let path = storage.name.clone();
                 return Err(StartError::Incompatible { path, what });

@@ -307,11 +307,13 @@ impl MemberState {
     /// Returns the error for a member without a cluster, with the reason why none is founded if it knows one.
     pub(crate) fn without_cluster(&self) -> String {
         let what = if self.forbids_empty.load(Ordering::Relaxed) {
-            "this member belongs to no cluster yet, and may not bootstrap an empty one. If it is new, let the leader add it. If it had data, \
-             check that its volume is mounted. If all members have lost their data, start them from a backup. Only if the cluster has never \
-             existed, allow an empty one for the first start"
+            "this member belongs to no cluster yet, and may not bootstrap an empty one. If it had data, check that its volume is mounted, and \
+             that the path is right. If it is new, let the leader add it, or let it replace the member whose volume is lost. If all members \
+             have lost their data, start them from a backup, which gives up all later writes. Only if the cluster has never existed, allow an \
+             empty one for the first start"
         } else {
-            "this member belongs to no cluster yet; start all first members, or let the leader add it"
+            "this member belongs to no cluster yet. If it had data, check that its volume is mounted, and that the path is right. If it is \
+             new, let the leader add it. If the cluster is new, start all first members; without a backup, they begin with no data"
         };
         match &*lock(&self.not_founded) {
             Some(why) => format!("{what} ({why})"),

@@ -202,8 +202,8 @@ impl Peers {
         let held = lock(&self.state).held;
         match stored {
             Some(stored) if held < Some(stored) => Err(io::Error::other(format!(
-                "member {} has forgotten what it acknowledged: it had stored log entry {}, but its log ends at entry {}. Its directory was lost, or is \
-                 an old copy, such as a backup or a snapshot of the machine. {ADVICE}",
+                "member {} has forgotten what it acknowledged: it had stored log entry {}, but its log ends at entry {}. Its directory is the wrong \
+                 one, was lost, or is an old copy, such as a backup or a snapshot of the machine. {ADVICE}",
                 self.id,
                 stored.index,
                 held.map_or(0, |held| held.index)

@@ -69,7 +69,7 @@ pub fn replay_stopped(
         Some(error) if !replay.is_done() => Err(error),
         _ if replay.members == 0 => Err(StartError::Incomplete {
             path: path.display().to_string(),
-            what: "this member has no state yet; read another member".to_owned(),
+            what: "this member has no state yet; check the path and that its volume is mounted, or read another member".to_owned(),
         }),
         _ => Ok(Some((first, left_out))),
     }

@@ -185,7 +185,12 @@ fn the_errors_say_how_to_open_the_directory() {
     for (number, (writer, place, settings, advice)) in [
         (Place::Journal, Place::Dir, &[][..], "`take_over_from`"),
         (Place::Dir, Place::Storage, &[], "its subdirectory `log`"),
-        (Place::Dir, Place::Dir, &[Setting::OtherId], "the ID 1"),
+        (
+            Place::Dir,
+            Place::Dir,
+            &[Setting::OtherId],
+            "belongs to member 1",
+        ),
     ]
     .into_iter()
     .enumerate()

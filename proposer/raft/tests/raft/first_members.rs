@@ -77,7 +77,7 @@ fn a_lost_disk_founds_no_second_cluster() {
     let first = assert_founds_nothing(&cluster, &FIRST);
     cluster.reconnect(THREE);
     let failure = until("the end of the member", || first.failure()).to_string();
-    assert!(failure.contains("Its directory was lost"), "{failure}");
+    assert!(failure.contains("the wrong one, was lost"), "{failure}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests of members and clusters through the public interface. They are one program, so that generic code is compiled once.
 
 mod addresses;
+mod advice;
 mod backlog;
 mod backup_files;
 mod backups;

@@ -71,7 +71,10 @@ impl Status {
                 .map(|why| format!("no checkpoint can be saved, so the log keeps growing: {why}")),
             when(
                 !view.has_state(),
-                "this member has no state yet; if it had data, check its mount and its path. Otherwise, its log says what it is waiting for",
+                "this member has no state yet. If it had data, check that its volume is mounted, and that the path is right. If it is new, \
+                 add it, or use `member replace` if it succeeds a lost member. If all members have lost their data, start them from a \
+                 backup, which gives up all later writes. Only if the cluster has never existed, start all first members, and allow an \
+                 empty one",
             ),
             when(
                 cluster.as_ref().is_some_and(has_no_leader),

@@ -87,8 +87,9 @@ pub(super) fn accept<'a>(greeting: &'a [u8], this: u64, log: &dyn Log) -> io::Re
         (theirs, Some(own)) if theirs == own => {}
         _ => {
             return Err(malformed(format!(
-                "member {this} belongs to another cluster than member {id}; keep both directories. If one of them has lost its disk, \
-                 replace it by a new member with a new ID"
+                "member {this} belongs to another cluster than member {id}; keep both directories. Check the addresses, and that \
+                 each member has its own volume and path. If one of them has lost its disk, replace it by a new member with a new ID, \
+                 which gives up what it has accepted since"
             )));
         }
     }

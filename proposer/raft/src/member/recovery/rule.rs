@@ -85,8 +85,9 @@ fn other_force(all: &[Asked<'_>], log: &dyn Log) -> Option<String> {
         )),
         Some(theirs) if Some(theirs) != own => Some(format!(
             "{asked} belongs to cluster {theirs}, which may have succeeded this one, so nothing was changed. To go on with that cluster, \
-             keep this directory, and add a member with a new ID and an empty one. To give up the data of that cluster, stop all its \
-             members for good, and force again. If it is unrelated, block that address while you force"
+             keep this directory, and add a member with a new ID and an empty one; writes that only this directory has are then left out. \
+             To give up the data of that cluster, stop all its members for good, and force again. If it is unrelated, \
+             block that address while you force"
         )),
         _ => None,
     })

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::SystemTime;
 
-use crate::{Peer, Term};
+use crate::{AbortReason, Peer, Term};
 
 /// A future that a [`Cluster`] or a [`Handler`] returns. It works with any executor.
 pub type ClusterFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -61,6 +61,14 @@ pub trait Cluster: Send + Sync {
     #[doc(hidden)]
     fn restore_bytes_max(&self) -> Option<usize> {
         None
+    }
+
+    /// Fails with [`AbortReason::NoSpace`] if this member leads, and its disk cannot hold both the log entry of a restore and the restored
+    /// state. A store asks before it writes anything. The default never fails.
+    #[doc(hidden)]
+    fn check_room(&self, entry_bytes: usize, state_bytes: u64) -> Result<(), AbortReason> {
+        let _ = (entry_bytes, state_bytes);
+        Ok(())
     }
 
     /// Returns statistics.

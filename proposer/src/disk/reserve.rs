@@ -70,6 +70,12 @@ impl Reserve {
         self.missing_bytes.load(Ordering::Relaxed)
     }
 
+    /// Returns the space that a [release](Self::release) would free, in bytes.
+    pub(crate) fn held_bytes(&self) -> u64 {
+        let file = self.path.metadata();
+        file.map_or(0, |file| file.blocks().saturating_mul(BLOCK_BYTES))
+    }
+
     /// Frees the reserved space.
     pub(crate) fn release(&self) {
         self.release_for(|| ());

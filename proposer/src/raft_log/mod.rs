@@ -65,6 +65,9 @@ pub use stopped::{StoppedDir, StoppedLog};
 /// Free disk space below which the disk counts as full: as much as may be written before the next check.
 const FREE_BYTES_MIN: u64 = 1 << 20;
 
+/// Disk space that a restore must leave for the heads of records and files, and for votes.
+const SPARE_BYTES: u64 = 256 << 10;
+
 /// The log of a cluster member, in a directory that only one process can use at a time. Dropping it flushes everything.
 pub struct RaftLog {
     core: Arc<LogCore>,
@@ -426,6 +429,17 @@ impl RaftLog {
     #[must_use]
     pub fn free_bytes(&self) -> u64 {
         self.core.free_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Whether the disk has room for an entry, and then for a saved state. Both may use the reserve, and the state may also use the space
+    /// of the present log, which a member purges on a full disk. True if the free space is unknown.
+    #[must_use]
+    pub fn has_room(&self, entry_bytes: u64, state_bytes: u64) -> bool {
+        let needed = entry_bytes + state_bytes.saturating_sub(self.file_bytes()) + SPARE_BYTES;
+        let Ok(free) = self.core.state_dir.free_bytes() else {
+            return true;
+        };
+        free.saturating_add(self.core.reserve.held_bytes()) >= needed
     }
 
     /// Whether to save the state and purge the log now, because the disk may soon have no room for both.

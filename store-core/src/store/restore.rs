@@ -80,6 +80,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// from the backup. The guide "Memory" says how much memory a restore needs. Of a saved state that exceeds the quota, the store keeps
     /// only as many decoded objects as would fit.
     ///
+    /// A leader refuses a restore if its disk has no room for both the entry and the restored state. It cannot check its followers, and a
+    /// follower stops if the entry does not fit. So give each member free space of twice the backup's size, plus the current state's size.
+    ///
     /// # Errors
     /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
     /// must leap, and a proposer with a [`Cluster`] does not [raise its term](proposer::Quorum::raise_term).
@@ -238,8 +241,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         is_own: bool,
     ) -> Result<Version, RestoreStateError> {
         self.check_process().map_err(TransactionError::Aborted)?;
+        self.check_size(tables).map_err(TransactionError::Aborted)?;
         if !is_own {
-            self.check_size(tables)?;
             self.raise_term(saved)?;
         }
         let mut open = self.begin();
@@ -267,29 +270,38 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         Ok(restored?.version)
     }
 
-    /// Checks that the difference to these tables fits the quota and the cluster's log. The transaction checks that, too, but only after
-    /// the term was raised.
-    fn check_size(&self, tables: &Tables<S>) -> Result<(), TransactionError<Infallible>> {
+    /// Checks that the difference to these tables fits the quota, the cluster's log and the leader's disk. The transaction would notice the
+    /// first two only after the term was raised, and a member stops if an entry does not fit on its disk.
+    fn check_size(&self, tables: &Tables<S>) -> Result<(), AbortReason> {
         let Some(cluster) = self.cluster() else {
             return Ok(());
         };
         let mut changes = Changes::from(self.view().tables().0.difference_to(tables));
+        if changes.is_empty() {
+            return Ok(());
+        }
         let (usage, size) = (self.shared().pipeline().usage(), &self.shared().size);
-        if let Some(usage) = usage
-            && let Some(growth) = size.measure(&mut changes)
+        let growth = size.measure(&mut changes);
+        if let Some((usage, growth)) = usage.zip(growth)
             && let Some(reason) = usage.refusal(&changes, growth)
         {
-            return Err(TransactionError::Aborted(reason));
+            return Err(reason);
         }
+        let state = size.bytes().zip(growth);
+        let state_bytes = state.map_or(0, |(now, growth)| now.saturating_add_signed(growth.all));
         let max = cluster.restore_bytes_max().unwrap_or(usize::MAX);
-        let shortened = (changes.encoded_len() > max).then(|| changes.shortened());
-        match shortened.flatten().unwrap_or(changes).encoded_len() {
-            size if size > max => Err(TransactionError::Aborted(AbortReason::TooLarge {
-                size,
-                max,
-            })),
-            _ => Ok(()),
-        }
+        let check = |size| {
+            if size > max {
+                return Err(AbortReason::TooLarge { size, max });
+            }
+            cluster.check_room(size, state_bytes)
+        };
+        check(changes.encoded_len()).or_else(|reason| {
+            // The transaction uses tombstones in the same cases.
+            let is_shortened = changes.are_large() || changes.encoded_len() > max;
+            let shortened = is_shortened.then(|| changes.shortened()).flatten();
+            shortened.map_or(Err(reason), |short| check(short.encoded_len()))
+        })
     }
 
     /// Whether a position is known to be in this store's history.
@@ -357,12 +369,16 @@ impl From<TransactionError<Infallible>> for RestoreStateError {
     }
 }
 
-/// Replaces the log's advice to split a large transaction.
+/// Adapts the log's advice, which is meant for an ordinary transaction.
 fn not_committed(error: &TransactionError<Infallible>) -> String {
     match error {
         TransactionError::Aborted(AbortReason::TooLarge { size, max }) => format!(
             "the backup differs from the current state by {size} bytes, and the log takes {max} at most; nothing was changed. Start a \
              new store from the backup instead, with `Journal::bootstrap_from` or `RaftBuilder::backup`"
+        ),
+        TransactionError::Aborted(AbortReason::NoSpace { path, bytes }) => format!(
+            "the disk of {path} has no room for a transaction of {bytes} bytes and the restored state; nothing was changed. Free space \
+             there, and in a cluster on every member, then try again"
         ),
         other => other.to_string(),
     }

@@ -1,6 +1,6 @@
 //! A member as a [`Cluster`]: what commands, the leader's work and metrics need.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 
 use proposer::{
     AbortReason, Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler,
@@ -60,6 +60,17 @@ impl<T: Payload> Cluster for Raft<T> {
 
     fn restore_bytes_max(&self) -> Option<usize> {
         Some(STATE_BYTES_MAX)
+    }
+
+    fn check_room(&self, entry_bytes: usize, state_bytes: u64) -> Result<(), AbortReason> {
+        // A follower refuses the restore anyway, and names the leader.
+        let states = Self::leading_term(self).and(self.ask(|member| Arc::clone(&member.states)));
+        if states.is_none_or(|states| states.has_room(entry_bytes as u64, state_bytes)) {
+            return Ok(());
+        }
+        let mut reason = lock(&self.shared.intake).no_space(entry_bytes);
+        self.shared.locate_disk(&mut reason);
+        Err(reason)
     }
 
     fn stats(&self) -> ClusterStats {

@@ -151,6 +151,12 @@ impl Intake {
         large.map(|(_, bytes)| bytes).sum()
     }
 
+    /// Returns the reason for rejecting a transaction of this size on a full disk.
+    pub(crate) fn no_space(&self, bytes: usize) -> AbortReason {
+        let path = self.disk.path.clone();
+        AbortReason::NoSpace { path, bytes }
+    }
+
     /// Accepts a proposal, or returns it with the reason. Also returns one that has ended already; drop it without the lock, because
     /// its payload is user code. `lacks_space` says that it grows the state, and the disk is full.
     pub(crate) fn accept(
@@ -166,10 +172,7 @@ impl Intake {
             Ok(()) if self.dropped >= Some(attempt(id)) => return Ok(Some(proposal)),
             // It could not be committed before them anyway.
             Ok(()) if let Some(reason) = self.doubt(id.term) => reason.clone(),
-            Ok(()) if lacks_space => AbortReason::NoSpace {
-                path: self.disk.path.clone(),
-                bytes: proposal.payload.encoded_len(),
-            },
+            Ok(()) if lacks_space => self.no_space(proposal.payload.encoded_len()),
             Ok(()) if !self.may_follow(id) => AbortReason::Superseded,
             Ok(()) => {
                 let size = proposal.payload.encoded_len();

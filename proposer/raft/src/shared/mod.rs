@@ -188,17 +188,23 @@ impl MemberState {
             return Err(Rejected { proposal, reason });
         }
         let mut accepted = intake.accept(proposal, &self.options, lacks_space);
-        if let Err(rejected) = &mut accepted
-            && let AbortReason::NoSpace { path, .. } = &mut rejected.reason
-            && !self.is_alone()
-            && let Some(address) = self.peers.contact(self.id).listed
-        {
-            *path = format!("{path} on {address}");
+        if let Err(rejected) = &mut accepted {
+            self.locate_disk(&mut rejected.reason);
         }
         let queued = intake.queued();
         drop(intake);
         self.bursts.note_queued(queued);
         accepted
+    }
+
+    /// Adds this member's address to a refusal for lack of space, because a client may have asked another member.
+    pub(crate) fn locate_disk(&self, reason: &mut AbortReason) {
+        if let AbortReason::NoSpace { path, .. } = reason
+            && !self.is_alone()
+            && let Some(address) = self.peers.contact(self.id).listed
+        {
+            *path = format!("{path} on {address}");
+        }
     }
 
     /// Returns the term that this member leads, if it reports that it leads.

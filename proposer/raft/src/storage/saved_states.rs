@@ -159,6 +159,12 @@ impl SavedStates {
         self.log.as_ref().map_or(u64::MAX, |log| log.free_bytes())
     }
 
+    /// Like [`RaftLog::has_room`]. A storage in memory always has room.
+    pub(crate) fn has_room(&self, entry_bytes: u64, state_bytes: u64) -> bool {
+        let log = self.log.as_ref();
+        log.is_none_or(|log| log.has_room(entry_bytes, state_bytes))
+    }
+
     /// Begins to receive a file, or continues if a part of it is here. Returns how much has arrived.
     pub(crate) fn receive(&self, file: FileId) -> io::Result<Progress> {
         let mut arriving = lock(&self.arriving);

@@ -10,6 +10,7 @@ use std::time::SystemTime;
 
 use crate::disk::durable::{create_dir, is_part, write_and_name};
 use crate::disk::files::remove_if_found;
+use crate::disk::state_dir::await_lock;
 use crate::{Epoch, Version};
 
 /// The stamp of a plain backup, and that of an encrypted one, begin with this.
@@ -83,7 +84,12 @@ fn version_in(name: &str, epoch: Epoch) -> Option<u64> {
 }
 
 /// Keeps `new`, and the other backups with the greatest versions. So neither a wrong clock nor a stale member displaces a later state.
+///
+/// Overlapping runs take turns, because each would otherwise keep its own file and remove that of the other. If the directory cannot be
+/// locked, a stale `new` stays in addition to the `keep` latest backups.
 fn prune(dir: &Path, epoch: Epoch, new: &Path, keep: NonZeroUsize) -> io::Result<()> {
+    let turn = File::open(dir)?;
+    let is_locked = await_lock(dir, &turn, File::try_lock).is_ok();
     let mut others = Vec::new();
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
@@ -99,10 +105,11 @@ fn prune(dir: &Path, epoch: Epoch, new: &Path, keep: NonZeroUsize) -> io::Result
     let saved = new
         .file_name()
         .and_then(|it| version_in(it.to_str()?, epoch));
-    // With room for one file, a stale backup must not replace the latest state, and two backups at once must not remove each other.
-    let is_later = |(version, path): &(_, PathBuf)| (*version, path.as_path()) > (saved, new);
-    let has_later = others.last().is_some_and(is_later);
-    let kept = (keep.get() - 1).max(has_later.into());
+    let is_later = |(version, path): &&(_, PathBuf)| (*version, path.as_path()) > (saved, new);
+    let is_stale = others.iter().filter(is_later).count() >= keep.get();
+    // With room for one file, a stale backup must not replace the latest state. An overlapping run may have removed `new` already.
+    let takes_a_place = new.exists() && (!is_stale || is_locked && keep.get() > 1);
+    let kept = keep.get() - usize::from(takes_a_place);
     for (_, path) in others.iter().rev().skip(kept) {
         remove_if_found(path)?;
     }
@@ -143,6 +150,40 @@ mod tests {
         assert_eq!(name(epoch, time, version).unwrap(), recorded);
         assert_eq!(version_in(recorded, epoch), Some(12));
         assert_eq!(version_in(recorded, Epoch::new(179)), None);
+    }
+
+    /// A slow run counted its own file, although another run had removed it. That left two files of three.
+    #[test]
+    fn overlapping_runs_leave_enough_files() {
+        for order in [[0, 1, 2, 3], [1, 0, 3, 2], [3, 2, 1, 0], [0, 3, 1, 2]] {
+            let (dir, epoch) = (tempfile::tempdir().unwrap(), Epoch::new(1));
+            let paths = [1, 2, 3, 4].map(|version| {
+                let name = name(epoch, SystemTime::UNIX_EPOCH, Version::new(version));
+                let path = dir.path().join(name.unwrap());
+                fs::write(&path, "").unwrap();
+                path
+            });
+            for at in order {
+                prune(dir.path(), epoch, &paths[at], NonZeroUsize::new(3).unwrap()).unwrap();
+            }
+            assert_eq!(dir.path().read_dir().unwrap().count(), 3, "{order:?}");
+            assert!(paths[3].exists());
+        }
+    }
+
+    #[test]
+    fn without_the_lock_a_stale_backup_displaces_no_other() {
+        let (dir, epoch) = (tempfile::tempdir().unwrap(), Epoch::new(1));
+        let paths = [1, 2, 3, 4].map(|version| {
+            let name = name(epoch, SystemTime::UNIX_EPOCH, Version::new(version));
+            let path = dir.path().join(name.unwrap());
+            fs::write(&path, "").unwrap();
+            path
+        });
+        let other = File::open(&dir).unwrap();
+        other.lock().unwrap();
+        prune(dir.path(), epoch, &paths[0], NonZeroUsize::new(2).unwrap()).unwrap();
+        assert_eq!(paths.map(|path| path.exists()), [true, false, true, true]);
     }
 
     /// Each removed the other.

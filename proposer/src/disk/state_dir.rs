@@ -238,7 +238,7 @@ fn take_lock(path: PathBuf) -> Result<OpenFile, StartError> {
     Ok(OpenFile { path, file })
 }
 
-fn await_lock(
+pub(super) fn await_lock(
     path: &Path,
     mut file: &File,
     try_lock: fn(&File) -> Result<(), TryLockError>,

@@ -19,7 +19,7 @@ pub trait Cluster: Send + Sync {
     /// Returns the term that this member leads. `None` if it does not lead, or has lost its quorum.
     ///
     /// The term is the fencing token of the leadership. Send it with each request to another system, and let that system reject terms
-    /// below the greatest one that it has seen. It grows with every election, restore and forced new cluster.
+    /// below the greatest one that it has seen. It grows with every election, forced new cluster, and restore of another history.
     fn leading_term(&self) -> Option<Term>;
 
     /// Whether the replica has a state of the cluster, which may be old. Once true, it stays true.

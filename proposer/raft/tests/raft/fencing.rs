@@ -129,3 +129,36 @@ fn restores_of_one_backup_have_different_epochs_and_the_clock_orders_their_token
     assert_eq!(epochs.collect::<BTreeSet<_>>().len(), 4);
     assert!(token(&restored[2]) > token(&restored[1]));
 }
+
+/// The recipe of "Coming from SQL" for numbers that must never repeat. A counter in a table would go back in each of these restores.
+#[test]
+fn the_version_of_a_transaction_grows_across_all_restores() {
+    let dir = tempfile::tempdir().unwrap();
+    let (file, mut last) = (dir.path().join("backup"), store_core::Version::ZERO);
+    let mut issue = |cluster: &Cluster, step: &str| {
+        let write = |tx: &mut store_core::WriteTx<'_, Jobs>| {
+            let number = tx.version();
+            tx.upsert(Job::new(number.to_string())).map(|_| number)
+        };
+        let number = until("a commit", || cluster.leader().store.update(write).ok()).value;
+        assert!(number > last, "{number} follows {last} after {step}");
+        last = number;
+    };
+    let restore = |cluster: &Cluster| {
+        let saved = std::fs::read(&file).unwrap();
+        until("a restore", || cluster.leader().store.restore(&*saved).ok());
+    };
+
+    let first = start(3, 50, None);
+    issue(&first, "the start");
+    back_up(&first, &file);
+    issue(&first, "a backup");
+    for _ in 0..2 {
+        restore(&first);
+        issue(&first, "a live restore");
+    }
+    issue(&start(3, 51, Some(&file)), "founding from the backup");
+    let other = start(1, 52, None);
+    restore(&other);
+    issue(&other, "a restore into another cluster");
+}

@@ -32,7 +32,6 @@ use crate::disk::flush::OpenDir;
 use crate::disk::record::damage;
 use crate::disk::saved;
 use crate::disk::vault::Vault;
-use crate::process::Process;
 
 /// How long to wait for the lock. After a process was killed, it keeps the lock until the system has freed its memory.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -42,10 +41,8 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct StateDir {
     dir: OpenDir,
     pub(super) log: OpenDir,
-    /// Locked until the drop, or until [`StateDir::unlock`].
+    /// Locked as long as it is open, or until [`StateDir::unlock`].
     lock: OpenFile,
-    /// The process that has taken the lock. A forked child shares the lock, but must not use the directory.
-    pub(crate) process: Process,
     pub(crate) vault: Arc<Vault>,
     pub(super) is_read_only: bool,
 }
@@ -87,7 +84,6 @@ impl StateDir {
             log: open_dir(log, OFlags::NOFOLLOW)?,
             dir: open_dir(dir, OFlags::empty())?,
             lock,
-            process: Process::current(),
             vault,
             is_read_only: false,
         };
@@ -114,7 +110,6 @@ impl StateDir {
             log: open_dir(dir.join("log"), OFlags::NOFOLLOW)?,
             dir: open_dir(dir, OFlags::empty())?,
             lock: OpenFile { path, file },
-            process: Process::current(),
             vault,
             is_read_only: true,
         })
@@ -151,15 +146,6 @@ impl StateDir {
         check_name(&self.log.path, &self.log.file)?;
         // A removed lock is no damage: the next start creates it.
         check_name(&self.lock.path, &self.lock.file).map_err(io::Error::other)
-    }
-}
-
-impl Drop for StateDir {
-    /// Closing the file would not end the lock while a forked child has a copy of the descriptor.
-    fn drop(&mut self) {
-        if self.process.is_current() {
-            self.unlock();
-        }
     }
 }
 

@@ -14,7 +14,7 @@ mod writer;
 use std::panic::resume_unwind;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -39,6 +39,7 @@ use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
 use crate::journal::recover::{Recovered, recover};
 use crate::journal::writer::{SharedWriter, Writer, caller};
+use crate::process::Process;
 use crate::running_time::RunningTime;
 use crate::sync::lock;
 use crate::tail::Tail;
@@ -57,6 +58,8 @@ struct AnyJournal {
     thread: Mutex<Option<Arc<Joinable>>>,
     /// The backup with which the journal begins.
     backup: Option<PathBuf>,
+    /// Set by the start, which opens the log and creates the threads.
+    process: OnceLock<Process>,
 }
 
 /// Counters of a journal.
@@ -159,6 +162,7 @@ impl AnyJournal {
             writer: Arc::default(),
             thread: Mutex::new(None),
             backup: None,
+            process: OnceLock::new(),
         })
     }
 
@@ -185,7 +189,7 @@ impl AnyJournal {
     }
 
     fn check_process(&self) -> Result<(), AbortReason> {
-        self.shared.state_dir.process.check()
+        self.process.get().map_or(Ok(()), |own| own.check())
     }
 
     fn overdue_flush(&self) -> Option<Duration> {
@@ -223,8 +227,11 @@ impl AnyJournal {
 
     /// Uses another thread, because the caller may have a smaller stack than the writer of the objects had.
     fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
-        let state_dir = &self.shared.state_dir;
-        state_dir.process.check_start(state_dir.path().display())?;
+        let (state_dir, own) = (
+            &self.shared.state_dir,
+            self.process.get_or_init(Process::current),
+        );
+        own.check_start(state_dir.path().display())?;
         thread::scope(|scope| {
             let thread =
                 threads::builder("journal-start").spawn_scoped(scope, || self.start_here(replica));

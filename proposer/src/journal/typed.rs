@@ -37,8 +37,8 @@ use crate::{
 ///
 /// Only one process can use a directory at a time. Dropping a journal stops it.
 ///
-/// A journal belongs to the process that has opened it. In a forked child, the start and all other calls fail, and stopping or dropping the
-/// journal touches no file. So a daemon forks first, and then opens the journal.
+/// The start opens the log, which then belongs to that process. In a forked child, all calls fail, and stopping or dropping the journal
+/// touches no file. So a daemon forks first, and then opens the journal and its store.
 pub struct Journal<T: Payload>(AnyJournal, PhantomData<fn() -> T>);
 
 impl<T: Payload> Journal<T> {
@@ -196,7 +196,7 @@ impl<T: Payload> Proposer<T> for Journal<T> {
     }
 
     fn process(&self) -> Option<Process> {
-        Some(self.0.shared.state_dir.process)
+        self.0.process.get().copied()
     }
 
     fn stop(&self) {

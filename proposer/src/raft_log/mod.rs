@@ -42,6 +42,7 @@ use crate::disk::record::Kind;
 use crate::disk::reserve::{Reserve, is_full};
 use crate::disk::saved;
 use crate::disk::state_dir::StateDir;
+use crate::process::Process;
 use crate::sync::lock;
 use crate::{JournalOptions, StartError};
 
@@ -91,6 +92,20 @@ struct LogCore {
     is_disk_low: AtomicBool,
     is_disk_full: Arc<AtomicBool>,
     state_dir: Arc<StateDir>,
+    /// Last, so that the files are closed before the directory is unlocked.
+    owner: Owner,
+}
+
+/// The process that has opened the log, and the directory that it has locked.
+struct Owner(Process, Arc<StateDir>);
+
+impl Drop for Owner {
+    /// Closing the file would not end the lock while a forked child has a copy of the descriptor.
+    fn drop(&mut self) {
+        if self.0.is_current() {
+            self.1.unlock();
+        }
+    }
 }
 
 impl RaftLog {
@@ -154,6 +169,7 @@ impl RaftLog {
             free_bytes: AtomicU64::new(0),
             is_disk_low: AtomicBool::new(false),
             is_disk_full: Arc::default(),
+            owner: Owner(Process::current(), Arc::clone(&state_dir)),
             state_dir,
         });
         core.note_disk_space(&lock(&core.writer));
@@ -549,7 +565,7 @@ impl LogCore {
 
 impl Drop for RaftLog {
     fn drop(&mut self) {
-        if !self.core.state_dir.process.is_current() {
+        if !self.core.owner.0.is_current() {
             // A forked child has no thread to wake or to join. That thread's share of the core keeps the files from being cut.
             return mem::forget((self.wake.take(), self.thread.take()));
         }

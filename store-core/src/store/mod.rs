@@ -77,9 +77,10 @@ use crate::schema::changes::Changes;
 /// # Forks
 /// A store on a `Journal` or a `Raft` member belongs to the process that has opened that log. So a daemon forks first, and then opens both.
 ///
-/// In a forked child, opening the store fails, and so does each write, linearizable read, backup, wait and new watch. Closing or dropping
-/// the store touches no file, and [`view`](Self::view) returns the state at the fork. The child must not change indexes or limits, or wait
-/// on a watch or another handle from before the fork, because those calls may block for ever.
+/// A journal opens its log when the store starts it, and a member when its storage is opened. In a child that was forked after that, opening
+/// the store fails, and so does each write, linearizable read, backup, wait and new watch. Closing or dropping the store touches no file,
+/// and [`view`](Self::view) returns the state at the fork. The child must not change indexes or limits, or wait on a watch or another
+/// handle from before the fork, because those calls may block for ever.
 pub struct Store<S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
     inner: Arc<Inner<S>>,
     log: PhantomData<fn() -> P>,

@@ -149,9 +149,9 @@ fn a_child_is_refused_and_leaves_its_parent_alone() {
 
 /// The child of a member acknowledged writes, and the parent cut them off when it dropped its copy of the log.
 #[test]
-fn a_log_that_was_opened_before_the_fork_does_not_start() {
+fn a_member_that_was_opened_before_the_fork_does_not_start() {
     if !in_own_process(
-        "fork::a_log_that_was_opened_before_the_fork_does_not_start",
+        "fork::a_member_that_was_opened_before_the_fork_does_not_start",
         &[],
     ) {
         return;
@@ -159,26 +159,37 @@ fn a_log_that_was_opened_before_the_fork_does_not_start() {
     let dir = tempfile::tempdir().unwrap();
     let storage = |name| Storage::open(dir.path().join(name)).unwrap();
     let mut logs = Some((
-        Journal::open(dir.path().join("journal"), JournalOptions::default()).unwrap(),
         lone_member(storage("member")).bootstrap().unwrap(),
         storage("storage"),
     ));
     let before = contents(dir.path());
     assert!(in_child(|| {
-        let (journal, raft, storage) = logs.take().unwrap();
-        assert!(names_the_fork(&Store::<Jobs>::new(journal).unwrap_err()));
+        let (raft, storage) = logs.take().unwrap();
         assert!(names_the_fork(&Store::new(raft).unwrap_err()));
         assert!(names_the_fork(&storage.set_key(None).unwrap_err()));
         names_the_fork(&lone_member(storage).bootstrap().unwrap_err())
     }));
     assert!(contents(dir.path()) == before);
-    let (journal, raft, _) = logs.unwrap();
-    for store in [Store::new(journal), Store::new(raft)] {
-        store
-            .unwrap()
-            .update(|tx| tx.create(Job::new("parent")))
-            .unwrap();
+    let store = Store::new(logs.unwrap().0).unwrap();
+    store.update(|tx| tx.create(Job::new("parent"))).unwrap();
+}
+
+/// A journal opens its log only at the start, so a daemon may lock the directory before it forks.
+#[test]
+fn a_journal_that_starts_after_the_fork_belongs_to_the_child() {
+    let name = "fork::a_journal_that_starts_after_the_fork_belongs_to_the_child";
+    if !in_own_process(name, &[]) {
+        return;
     }
+    let dir = tempfile::tempdir().unwrap();
+    let open = || Journal::open(&dir, JournalOptions::default()).unwrap();
+    let mut journal = Some(open());
+    assert!(in_child(|| {
+        let store = Store::<Jobs>::new(journal.take().unwrap()).unwrap();
+        store.update(|tx| tx.create(Job::new("child"))).is_ok()
+    }));
+    drop(journal);
+    assert_eq!(Store::<Jobs>::new(open()).unwrap().view().len::<Job>(), 1);
 }
 
 /// Requests waited for ever for the member's thread, which a child does not have.

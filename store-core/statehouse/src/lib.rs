@@ -60,6 +60,7 @@ pub mod prelude;
 /// [rule]: crate::store::guides::memory#choosing-a-quota
 /// [Large objects]: crate::store::guides::large_objects
 /// [metric]: crate#in-the-repository
+/// [counters]: crate::store::guides::from_sql#numbers-that-must-never-repeat
 /// [Unreadable objects]: crate::store::guides::changing_a_table#unreadable-objects
 /// [Changing a table]: crate::store::guides::changing_a_table
 ///

@@ -84,11 +84,13 @@ pub(crate) fn check_json(given: &[u8], kept: &[u8], is_same: &dyn Fn(&[u8]) -> b
     }
 }
 
+/// Puts a text into some of the parts, which must ascend and not overlap. A known field either refuses it, or changes.
+type Replace = fn(&[u8], &[Part<'_>], &[usize]) -> Vec<u8>;
+
 struct Experiment<'a> {
     given: &'a [u8],
     parts: &'a [Part<'a>],
-    /// Puts a text into some of the parts, which must ascend and not overlap. A known field either refuses it, or changes.
-    replace: fn(&[u8], &[Part<'_>], &[usize]) -> Vec<u8>,
+    replace: Replace,
     is_same: &'a dyn Fn(&[u8]) -> bool,
 }
 

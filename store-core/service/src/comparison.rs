@@ -116,12 +116,12 @@ async fn compare(cluster: &dyn Cluster, own: &Participant, release: &str) -> boo
     let reachable = stats.members.iter().filter(|member| member.is_in_contact);
     let reachable = reachable.map(|member| member.id).collect();
     let (mut begun, mut version, mut expected) = (Vec::new(), 0, stats.members.len());
-    let begin = Request::Begin {
+    let request = Request::Begin {
         asker,
         release,
         opens_stowed: true,
     };
-    for (member, answer) in ask_all(reachable, begin, STEP_TIME).await {
+    for (member, answer) in ask_all(reachable, request, STEP_TIME).await {
         match answer {
             Some(Answer::Begun {
                 version: theirs,

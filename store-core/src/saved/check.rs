@@ -89,11 +89,15 @@ pub fn check_backup<S: Schema>(
     ))
 }
 
+/// Gets an object and its record, and returns the object to keep in its place.
+type Filter<'a, S> =
+    &'a (dyn Fn(<S as Schema>::Any, Option<&Record<'_>>) -> Option<<S as Schema>::Any> + Sync);
+
 /// Returns the state in a backup, and whether that is encrypted. It has the objects that `keep` returns.
 pub(crate) fn read_backup<S: Schema>(
     from: &mut dyn Read,
     key: Option<&Key>,
-    keep: &(dyn Fn(S::Any, Option<&Record<'_>>) -> Option<S::Any> + Sync),
+    keep: Filter<'_, S>,
     tell: Tell<'_>,
 ) -> Result<(Root<S>, bool), RestoreError> {
     backup::read(from, key, |saved| {

@@ -295,8 +295,8 @@ fn release_0_2_12_gets_no_hashes_of_a_state_with_a_stowed_value() {
     world.commit(0, 0, Some(7));
     world.order_all(Order::CatchUp);
     let begin = b"\x01\x81\xa5Begin\x82\xa5asker\x09\xa7release\xa13";
-    let begun = b"\x01\x81\xa5Begun\x81\xa7version\x01";
+    let answer = b"\x01\x81\xa5Begun\x81\xa7version\x01";
     let hash = b"\x01\x81\xa4Hash\x82\xa5asker\x09\xa7version\x01";
-    replay(&world, &[&begin[..], begun, hash, b""].join(&b'\n'));
+    replay(&world, &[&begin[..], answer, hash, b""].join(&b'\n'));
     await_report(&world, &[Some(""); 3]);
 }

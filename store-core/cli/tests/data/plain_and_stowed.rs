@@ -174,11 +174,11 @@ fn random_pod(random: &mut Random, release: usize) -> Value {
 
 /// Returns all that the operator sees in the history of a seed.
 fn history(seed: u64, releases: Releases) -> Vec<Vec<String>> {
-    let (mut random, members, mut seen) =
+    let (mut random, members, mut trace) =
         (Random::new(seed), [(); 2].map(|()| Site::new()), vec![]);
     for (release, run) in releases.into_iter().enumerate() {
         if release > 0 {
-            seen.extend(members.iter().map(|site| run(site, &Step::Check)));
+            trace.extend(members.iter().map(|site| run(site, &Step::Check)));
         }
         for _ in 0..=random.below(3) {
             let shown = if release == 0 || random.one_in(3) {
@@ -191,10 +191,10 @@ fn history(seed: u64, releases: Releases) -> Vec<Vec<String>> {
                     .map(|site| run(site, &steps[random.below(2)]))
             };
             assert_eq!(shown[0], shown[1], "the members differ");
-            seen.extend(shown);
+            trace.extend(shown);
         }
     }
-    seen
+    trace
 }
 
 #[test]

@@ -124,7 +124,7 @@ pub fn stored<S: Schema, O: Object>(object: &O) -> Result<S::Any, DecodeError> {
 /// # Errors
 /// If the bytes are not an encoded object.
 pub fn decode<O: Object>(bytes: &[u8]) -> Result<O, DecodeError> {
-    object::nesting::with_stack_for(bytes, || O::decode(bytes))
+    object::nesting::with_stack_for(bytes, || purpose::decoding(|| O::decode(bytes)))
 }
 
 /// Returns the encoded primary key of an object.

@@ -8,7 +8,7 @@ use rmpv::Value;
 use serde::Deserializer;
 use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Error as _, IntoDeserializer, Visitor};
-use store_core::messagepack::storing;
+use store_core::messagepack::decoding;
 use store_core::{DecodeError, KindDef, Schema};
 
 use crate::failure::{caught, text};
@@ -32,7 +32,7 @@ pub(crate) fn converting<S: Schema, T: DeserializeOwned>(
             mark,
             convert,
         };
-        storing(|| T::deserialize(whole)).map_err(|error| text(&error))
+        decoding(|| T::deserialize(whole)).map_err(|error| text(&error))
     })
 }
 

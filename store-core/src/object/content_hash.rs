@@ -12,7 +12,7 @@ use serde::ser::{
     SerializeTupleStruct, SerializeTupleVariant, Serializer,
 };
 
-use crate::object::messagepack::is_hashed;
+use crate::object::messagepack::has_no_order;
 use crate::object::{fnv, purpose};
 
 type Hashed<T = u128> = Result<T, Error>;
@@ -173,7 +173,7 @@ impl Serializer for Hasher {
 
     /// Each digest decodes a stowed value anew, which gives a `HashSet` in it another order. So that order must not count.
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Hashed {
-        let is_unordered = purpose::is_within_stowed() && is_hashed(type_name::<I>());
+        let is_unordered = purpose::is_within_stowed() && has_no_order(type_name::<I>());
         let mut hash = 0;
         for item in items {
             let item = item.serialize(Self)?;

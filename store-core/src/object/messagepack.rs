@@ -24,7 +24,7 @@ use proposer::DecodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub(super) use self::style::is_hashed;
+pub(super) use self::style::has_no_order;
 use self::style::{Form, Style};
 pub use self::survival::{check_decoded, encode_message};
 pub(super) use self::survival::{encode_canonical, encode_sorted};
@@ -38,7 +38,8 @@ use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
 #[doc(hidden)]
 pub use crate::object::plain::{NotPlain, Plain, Probe};
 #[doc(hidden)]
-pub use crate::object::purpose::storing;
+pub use crate::object::purpose::decoding;
+use crate::object::purpose::storing;
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 
@@ -143,7 +144,7 @@ pub fn encoded_len(object: &impl Serialize) -> usize {
 /// # Errors
 /// If the bytes are not an encoded object, or a field is missing that has no default.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
-    storing(|| decode_as_is(bytes))
+    decoding(|| decode_as_is(bytes))
 }
 
 /// Like [`decode`], but leaves the [purpose](crate::object::purpose) as it is.

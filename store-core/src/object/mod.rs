@@ -1,5 +1,6 @@
 //! Objects: the values in tables.
 
+pub(crate) mod caught;
 pub(crate) mod compound;
 #[cfg(feature = "derive")]
 mod content_hash;

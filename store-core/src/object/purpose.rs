@@ -21,7 +21,9 @@ const LEVELS_PER_VALUE: usize = 16;
 pub(crate) enum Purpose {
     /// The program's own serializer or deserializer runs, such as that of JSON. Its input is checked.
     Foreign,
-    /// The store encodes or decodes an object, and only copies the bytes of its stowed values.
+    /// The store decodes an object, and only copies the bytes of its stowed values. A serializer that runs meanwhile is the program's.
+    Decoding,
+    /// The store encodes an object, and only copies the bytes of its stowed values.
     Storing,
     /// Like `Storing`, but a value that can be decoded shows its content, as a plain field does.
     Hashing,
@@ -55,11 +57,21 @@ pub(super) fn is_within_stowed() -> bool {
     CONTEXT.get().levels > 0
 }
 
-/// Runs one of the store's own serializers or deserializers.
+/// Runs a decoder of stored data, which takes the stowed values as they are.
+#[cfg_attr(
+    not(feature = "derive"),
+    expect(unreachable_pub, reason = "only `messagepack` exports it")
+)]
 #[inline]
-pub fn storing<R>(work: impl FnOnce() -> R) -> R {
+pub fn decoding<R>(work: impl FnOnce() -> R) -> R {
+    with(Purpose::Decoding, work)
+}
+
+/// Runs one of the store's own serializers.
+#[inline]
+pub(super) fn storing<R>(work: impl FnOnce() -> R) -> R {
     match current() {
-        Purpose::Foreign => with(Purpose::Storing, work),
+        Purpose::Foreign | Purpose::Decoding => with(Purpose::Storing, work),
         kept => with(kept, work),
     }
 }

@@ -12,11 +12,11 @@ use proposer::DecodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::object::caught::caught;
 use crate::object::error::WriteError;
 use crate::object::messagepack::{decode, encode_sorted, with_stack_for};
 use crate::object::purpose::{self, Purpose};
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
-use crate::wait::panics::caught;
 
 /// A field that holds a `T` as its encoding, which takes a fraction of the memory of a large struct.
 ///

@@ -9,6 +9,7 @@ use proposer::{DecodeError, Version};
 
 use crate::engine::read_ahead::{self, Part, Stage};
 use crate::engine::{Share, Table, TableDef};
+use crate::object::caught::caught;
 use crate::object::error::{CreateError, RuleError, Unreadable};
 use crate::object::index::IndexDef;
 use crate::object::key::KeyBuf;
@@ -22,7 +23,7 @@ use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::tables::{SharedTable, StateView, Tables, share};
 use crate::schema::unapplied::{check_deleted, unapplied};
-use crate::wait::panics::{catch, caught};
+use crate::wait::panics::catch;
 
 /// An object kind of a schema. The [`schema!`](crate::schema!) macro implements this trait.
 ///
@@ -461,7 +462,7 @@ fn are_equal<O: Object>(one: &Arc<O>, other: &Arc<O>) -> bool {
 
 fn decode<S: Schema, O: Kind<S>>(format: u32, bytes: &[u8]) -> Result<S::Any, DecodeError> {
     let read = |decode: &(dyn Fn() -> Result<O, DecodeError> + Sync)| {
-        let object = || Ok(O::wrap(Arc::new(purpose::storing(decode)?)));
+        let object = || Ok(O::wrap(Arc::new(purpose::decoding(decode)?)));
         caught(|| with_stack_for(bytes, object))
             .map_err(|cause| Unreadable::new(O::TABLE, O::KEY_FIELD, bytes, cause).into())
     };

@@ -14,12 +14,12 @@ use std::{mem, slice};
 
 use proposer::DecodeError;
 
+use crate::object::caught::caught;
 use crate::object::error::{RuleError, Unreadable};
 use crate::object::measurement::Measurement;
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance, kept, with_buffer};
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};
-use crate::wait::panics::caught;
 
 const RESTLESS: &str =
     "it changes each time that it is encoded and decoded, so the replicas would differ";

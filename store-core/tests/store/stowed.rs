@@ -7,7 +7,7 @@ use std::{fmt, fs};
 use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use store_core::messagepack::{decode, encode_message};
 use store_core::{
     Digest, Kind, Meta, Object, Read as _, Schema, Store, StowError, Stowed, WriteError, schema,
@@ -310,6 +310,24 @@ fn a_modification_that_fails_writes_nothing_even_if_its_transaction_goes_on() {
 }
 
 #[test]
+fn a_conversion_sees_the_json_of_a_value_and_rmpv_reads_the_stored_form() {
+    #[derive(Debug, Deserialize)]
+    #[serde(from = "Inner")]
+    struct Converted(String);
+    impl From<Inner> for Converted {
+        fn from(old: Inner) -> Self {
+            Self(serde_json::to_string(&old).unwrap())
+        }
+    }
+    let given = Inner { inner: spec("saw") };
+    let bytes = encode_message(&given).unwrap();
+    let Converted(json) = decode(&bytes).unwrap();
+    assert_eq!(json, r#"{"inner":{"image":"saw"}}"#);
+    let value = rmpv::decode::read_value(&mut &*bytes).unwrap();
+    assert_eq!(rmpv::ext::from_value::<Inner>(value).unwrap(), given);
+}
+
+#[test]
 fn values_of_two_releases_are_equal_if_they_decode_alike() {
     #[derive(Serialize, Deserialize)]
     struct Later {
@@ -336,13 +354,23 @@ fn a_stowed_set_and_an_unreadable_value_have_stable_digests() {
         (store.restore_objects(proposer::Version::ZERO, [object])).unwrap();
         store.view().digest()
     }
+    let numbers = |len| {
+        let [shown, hidden] = [(); 2].map(|()| (0..len).collect());
+        Stowed::new(&Numbers { shown, hidden }).unwrap()
+    };
+    assert!(numbers(20) == numbers(20) && numbers(20) != numbers(21));
     let encoded = |len| {
-        let (meta, spec) = (Meta::default(), Stowed::new(&(0..len).collect()).unwrap());
+        let (meta, spec) = (Meta::default(), numbers(len));
         encode_message(&SetPod { id: 1, meta, spec }).unwrap()
     };
+    let (bytes, longer) = (encoded(20), encoded(21));
+    assert_eq!(
+        digest::<Sets, SetPod>(&bytes),
+        digest::<Sets, SetPod>(&encoded(20))
+    );
     for digest in [digest::<Sets, SetPod>, digest::<Second, Pod>] {
-        assert_eq!(digest(&encoded(20)), digest(&encoded(20)));
-        assert_ne!(digest(&encoded(20)), digest(&encoded(21)));
+        assert_eq!(digest(&bytes), digest(&bytes));
+        assert_ne!(digest(&bytes), digest(&longer));
     }
 }
 
@@ -401,7 +429,16 @@ fn a_long_chain_of_stowed_values_overflows_no_stack() {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Link(Option<Stowed<Link>>);
 
-type Numbers = HashSet<u8>;
+#[derive(Debug, Serialize, Deserialize)]
+struct Numbers {
+    shown: HashSet<u8>,
+    #[serde(serialize_with = "as_with_serde_as")]
+    hidden: HashSet<u8>,
+}
+
+fn as_with_serde_as<S: Serializer>(set: &HashSet<u8>, out: S) -> Result<S::Ok, S::Error> {
+    out.collect_seq(set.iter().map(|number| u64::from(*number)))
+}
 
 release!(Sets, SetPod, Stowed<Numbers>);
 release!(Chains, ChainPod, Link);

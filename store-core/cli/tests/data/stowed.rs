@@ -82,6 +82,31 @@ fn an_export_shows_the_value_and_imports_with_the_same_digest_whoever_has_stowed
     assert_has(&error.unwrap_err(), "does not store the field `spec.size`");
 }
 
+/// The bytes are then the same, but in another order.
+#[test]
+fn an_export_is_not_edited_by_a_release_that_reorders_stowed_fields() {
+    #[derive(Debug, Serialize, Deserialize)]
+    struct Reordered {
+        user: String,
+        image: String,
+    }
+    #[derive(Debug, Serialize, Deserialize, Object)]
+    #[object(table = "pod")]
+    struct LaterPod {
+        #[key]
+        id: u64,
+        meta: Meta,
+        spec: Stowed<Reordered>,
+    }
+    schema! { struct Later { LaterPod } }
+
+    let site = save(&[json!({"image": "axe", "user": "ant"})]);
+    let export = site.run::<Later>("export saved").unwrap();
+    site.import::<Later>(export).unwrap();
+    let digest = |backup| site.restored::<Later>(backup).view().digest();
+    assert_eq!(digest("new.backup"), digest("saved"));
+}
+
 #[test]
 fn a_line_with_both_forms_keeps_its_format() {
     let site = Site::new();

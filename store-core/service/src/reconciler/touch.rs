@@ -1,7 +1,7 @@
 //! Recognizes a touch: an update that changes only the version and times of its object.
 
 use store_core::Object;
-use store_core::messagepack::with_stack_for;
+use store_core::messagepack::{decoding, with_stack_for};
 
 use crate::failure::caught;
 
@@ -9,7 +9,7 @@ use crate::failure::caught;
 pub(super) fn is_touch<O: Object>(old: &O, new: &O) -> bool {
     let bytes = encoding(new);
     let compare = || {
-        let mut copy = O::decode(&bytes).map_err(|error| error.to_string())?;
+        let mut copy = decoding(|| O::decode(&bytes)).map_err(|error| error.to_string())?;
         copy.set_meta(old.meta());
         let (mut before, mut after) = (encoding(old), encoding(&copy));
         if before == after {

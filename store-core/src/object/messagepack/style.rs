@@ -139,7 +139,11 @@ impl Style {
     ///
     /// A collection with another name keeps its order. A retry of its command may then be refused, but is never applied twice.
     fn sorts<C>(&self) -> bool {
-        self.order != Order::Given && is_hashed(type_name::<C>())
+        match self.order {
+            Order::Given => false,
+            Order::Sorted | Order::WhollySorted => is_hashed(type_name::<C>()),
+            Order::Canonical => has_no_order(type_name::<C>()),
+        }
     }
 
     /// Returns the positions of items, in the order of their encodings.
@@ -383,7 +387,16 @@ parts! {
     SerializeStructVariant { serialize_field(name) }
 }
 
-pub(in crate::object) fn is_hashed(type_name: &str) -> bool {
+/// Like [`is_hashed`], and also for the mapped items of a `HashSet`, as `serde_as` presents them.
+///
+/// Only for hashing and comparing. Sorting stored items could separate them from another list that a program writes in the same order.
+pub(in crate::object) fn has_no_order(type_name: &str) -> bool {
+    let source = type_name.strip_prefix("core::iter::adapters::map::Map<");
+    let is_of_set = |it: &str| it.starts_with("std::collections::hash::set::Iter<");
+    is_hashed(type_name) || is_of_set(source.unwrap_or(type_name))
+}
+
+fn is_hashed(type_name: &str) -> bool {
     let (outer, _) = type_name.split_once('<').unwrap_or_default();
     matches!(outer.rsplit("::").next(), Some("HashSet" | "HashMap"))
 }

@@ -8,12 +8,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 
 use super::input::{self, Input};
 use super::{Content, Stowed, read};
-use crate::object::distance;
+use crate::object::caught::caught;
 use crate::object::messagepack::extension::Extension;
 use crate::object::messagepack::{self, decode_as_is, encode_canonical, readable, with_stack_for};
 use crate::object::nesting::READABLE;
 use crate::object::purpose::{self, Context, Purpose};
-use crate::wait::panics::caught;
 
 const ADVICE: &str = "the field is stowed; if it was plain before, raise the table's format, and convert the old objects";
 
@@ -25,10 +24,10 @@ impl<T: Serialize + DeserializeOwned + Send> Serialize for Stowed<T> {
             Content::Default(make) => return make().serialize(out),
         };
         match purpose::current() {
-            Purpose::Foreign if out.is_human_readable() => {
+            Purpose::Foreign | Purpose::Decoding if out.is_human_readable() => {
                 return self.get().map_err(ser::Error::custom)?.serialize(out);
             }
-            Purpose::Foreign | Purpose::Storing => {}
+            Purpose::Foreign | Purpose::Decoding | Purpose::Storing => {}
             Purpose::Hashing => {
                 if let Ok((context, value)) = open::<T>(bytes) {
                     return context.run(|| value.serialize(out));
@@ -37,7 +36,7 @@ impl<T: Serialize + DeserializeOwned + Send> Serialize for Stowed<T> {
             Purpose::Comparing => return Extension(&canonical::<T>(bytes)).serialize(out),
             Purpose::Renewing => match self.renewed() {
                 Ok(renewed) => {
-                    purpose::report(Ok(distance(renewed.bytes(), bytes) > 0));
+                    purpose::report(Ok(renewed.bytes() != &**bytes));
                     return Extension(renewed.bytes()).serialize(out);
                 }
                 Err(error) => purpose::report(Err(error)),
@@ -78,12 +77,16 @@ pub(super) fn canonical<T: Serialize + DeserializeOwned + Send>(bytes: &[u8]) ->
     encoded.unwrap_or_else(|_| [&[READABLE], bytes].concat())
 }
 
+/// Recognizes the format by the type of its errors. serde's buffer for flattened fields and tagged enums keeps that type, whereas it calls
+/// itself readable whatever it was filled from.
+fn is_messagepack(error: TypeId) -> bool {
+    error == TypeId::of::<rmp_serde::decode::Error>() || error == TypeId::of::<rmpv::ext::Error>()
+}
+
 impl<'de, T: Serialize + DeserializeOwned + Send> Deserialize<'de> for Stowed<T> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        // serde's buffer for flattened fields and tagged enums calls itself readable, whatever it was filled from. It keeps the error type.
-        let is_messagepack = typeid::of::<D::Error>() == TypeId::of::<rmp_serde::decode::Error>();
         let is_readable = from.is_human_readable();
-        let input = match (is_messagepack, is_readable) {
+        let input = match (is_messagepack(typeid::of::<D::Error>()), is_readable) {
             (true, _) => input::either(from)?,
             (false, false) => input::stored(from)?,
             (false, true) => return Self::new(&T::deserialize(from)?).map_err(de::Error::custom),

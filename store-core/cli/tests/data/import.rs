@@ -214,8 +214,8 @@ fn the_commands_of_the_guide_work() {
     let (guide, _) = guide.split_once("## Replacing a member").unwrap();
     let blocks = guide.split("```sh\n").skip(1);
     for line in blocks.flat_map(|block| block.lines().take_while(|line| *line != "```")) {
-        if line.starts_with("jobs backup ") {
-            // `backups.rs` runs it on a service.
+        if line.starts_with("jobs backup ") || line.starts_with("jobs restore ") {
+            // `backups.rs` and `restore.rs` run them on a service.
         } else if let Some(line) = line.strip_prefix("jobs ") {
             let (command, file) = line.split_once(" > ").unwrap_or((line, "out"));
             fs::write(site.path(file), site.run::<Tables>(command).unwrap()).unwrap();

@@ -11,8 +11,9 @@ use crate::files;
 /// `snappb.Snapshot`.
 #[derive(Message)]
 struct Envelope {
-    #[prost(uint32, tag = "1")]
-    crc: u32,
+    /// It is declared as `uint32`, whose decoder would drop damaged bits above the 32nd.
+    #[prost(uint64, tag = "1")]
+    crc: u64,
     #[prost(bytes = "bytes", tag = "2")]
     data: Bytes,
 }
@@ -48,7 +49,7 @@ pub(crate) fn newest(dir: &Path) -> Result<Option<Snapshot>, Error> {
     };
     let damaged = |error| Error::damaged(&file.path, 0, error);
     let Envelope { crc, data } = Envelope::decode(files::read(&file.path)?).map_err(damaged)?;
-    if data.is_empty() || crc != crc32c::crc32c(&data) {
+    if data.is_empty() || crc != u64::from(crc32c::crc32c(&data)) {
         return Err(Error::damaged(&file.path, 0, "its checksum is wrong"));
     }
     let Content { data, last } = Content::decode(data).map_err(damaged)?;

@@ -222,3 +222,17 @@ fn a_full_file_needs_a_successor_only_after_a_further_save() {
     writer.entry(1, 2, &request(1, &config("b", b"b")));
     assert!(matches!(state(writer.flush()), Err(Error::Missing { .. })));
 }
+
+#[test]
+fn each_flipped_bit_of_a_snapshot_is_reported() {
+    let mut writer = Writer::new();
+    let path = writer.snapshot(1, 1, &bytes(9, &config("kept", b"kept")));
+    let (dir, whole) = (writer.flush(), fs::read(&path).unwrap());
+    assert!(whole[4] >= 0x80, "the checksum takes five bytes");
+    for bit in 0..whole.len() * 8 {
+        let mut content = whole.clone();
+        content[bit / 8] ^= 1 << (bit % 8);
+        fs::write(&path, content).unwrap();
+        assert!(matches!(state(dir), Err(Error::Damaged { .. })), "{bit}");
+    }
+}

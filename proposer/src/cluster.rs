@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::SystemTime;
 
-use crate::{AbortReason, Peer, Term};
+use crate::{AbortReason, Peer, RequestError, Term};
 
 /// A future that a [`Cluster`] or a [`Handler`] returns. It works with any executor.
 pub type ClusterFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -73,6 +73,28 @@ pub trait Cluster: Send + Sync {
 
     /// Returns statistics.
     fn stats(&self) -> ClusterStats;
+
+    /// Returns the members as [`Instances`], if they share one log. The default, `None`, suits members that each keep a copy.
+    fn as_instances(&self) -> Option<&dyn Instances> {
+        None
+    }
+}
+
+/// Replicas that share one log, for example in a database. They need no quorum, and nobody adds or removes them.
+///
+/// [`Cluster::stats`] lists those that run, each as a member with a vote. The commands for operators call them instances.
+pub trait Instances {
+    /// Lets another instance lead. Returns false, and changes nothing, if no other one could.
+    ///
+    /// # Errors
+    /// If this instance does not lead, or no other one takes over in time.
+    ///
+    /// # Blocking
+    /// Blocks until another instance leads.
+    fn hand_over(&self) -> Result<bool, RequestError>;
+
+    /// Says what keeps this instance from reading the log or from leading. Does not wait.
+    fn problems(&self) -> Vec<String>;
 }
 
 /// Answers the requests that other members [forward](Cluster::forward).

@@ -106,6 +106,12 @@ pub mod log {
     pub use crate::raft_log::*;
 }
 
+/// The cipher of all logs, for `proposer-postgres`.
+#[doc(hidden)]
+pub mod cipher {
+    pub use crate::encryption::cipher::{Cipher, Preamble};
+}
+
 mod random;
 
 mod faulty;
@@ -116,7 +122,7 @@ mod sync;
 pub mod testing;
 
 pub use cluster::{
-    Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler, MemberStats,
+    Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler, Instances, MemberStats,
 };
 pub use encryption::key::Key;
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
@@ -132,7 +138,7 @@ pub use proposer::{AnyProposer, FLUSH_OVERDUE_AFTER, Proposer};
 pub use quorum::{Confirmation, Quorum};
 pub use replica::{Applied, FirstState, LogPosition, Replica, RestoreError};
 pub use stamp::{NewerFormat, Release, Stamp};
-pub use start_error::StartError;
+pub use start_error::{DatabaseProblem, StartError};
 pub use tail::{Evicted, Tail};
 pub use version::{Epoch, Incarnation, Term, Version};
 pub use wrapped::Wrapped;

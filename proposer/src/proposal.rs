@@ -277,6 +277,9 @@ pub enum AbortReason {
         /// The quota in bytes.
         quota: u64,
     },
+    /// The log is in a database that cannot be used at the moment. The text says why. The log recovers by itself.
+    #[error("the database is unavailable: {0}")]
+    DatabaseUnavailable(String),
 }
 
 impl AbortReason {

@@ -111,6 +111,38 @@ pub enum StartError {
         /// The error of the operating system.
         source: std::io::Error,
     },
+    /// The log is in a database, and cannot be used.
+    #[error("{place}: {what}")]
+    Database {
+        /// The server, the database and the schema. It contains no password.
+        place: String,
+        /// The kind of the problem.
+        problem: DatabaseProblem,
+        /// What is wrong, and what to do.
+        what: String,
+    },
+}
+
+/// Why a log in a database cannot be used. See [`StartError::Database`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum DatabaseProblem {
+    /// The URL, an option or a setting of the server is not acceptable.
+    Settings,
+    /// The server cannot be reached, or refuses a login or a statement. A later attempt may succeed.
+    Unavailable,
+    /// The log's tables do not exist.
+    NoTables,
+    /// The tables were to be created, but they exist.
+    TablesExist,
+    /// The key is missing or wrong, or the tables are not encrypted.
+    Key,
+    /// A row is damaged or missing.
+    Damaged,
+    /// The tables are intact, but this program cannot use their content.
+    Incompatible,
+    /// The backup from which the tables were to be created cannot be used.
+    Backup,
 }
 
 impl StartError {

@@ -1,7 +1,9 @@
-//! How much disk space a log may use for a state of a given size. The journal and the log of a member follow the same rules.
+//! How much disk space a log may use for a state of a given size. All durable logs follow the same rules.
 //!
 //! A save that these rules ask for writes at most twice as much as the log has grown or the state has shrunk since the last one. Only
 //! a lower limit in the options, or a lack of free space, makes saves more frequent. `docs/journal.md` adds the limits up.
+
+use std::time::Duration;
 
 use super::compaction_limit::{ADAPTIVE_BYTES, ADAPTIVE_ENTRIES, CompactionLimit};
 
@@ -15,6 +17,10 @@ const LOG_BYTES_MIN: u64 = 16 << 20;
 const BYTES_PER_KEPT_ENTRY: u64 = 8 << 10;
 /// The least room for that part of the log. A file is never smaller than half of it, because of the zeros after its last record.
 const KEPT_BYTES_MIN: u64 = 128 << 10;
+/// Pause before a failed save is retried. It doubles with each failure, because an attempt may write the whole state.
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(250);
+/// The longest pause. A transaction that needs the space does not wait for it.
+const RETRY_PAUSE_MAX: Duration = Duration::from_mins(1);
 
 /// The limits of a log, which follow the size of its state.
 #[derive(Clone, Copy, Debug)]
@@ -67,6 +73,20 @@ impl DiskBudget {
         self.base_bytes = self.state_bytes;
     }
 
+    /// Whether to save the state again, given the log after the saved state, and the option `compact_after_entries` of a journal.
+    #[must_use]
+    pub fn is_save_due(&self, entries: u64, bytes: u64, compact_after_entries: u64) -> bool {
+        entries >= self.unsaved_entries_max(compact_after_entries)
+            || self.is_log_long(bytes)
+            || self.has_state_shrunk()
+    }
+
+    /// Returns how long to wait after a failed save, given the pause before that attempt.
+    #[must_use]
+    pub fn retry_pause(last: Option<Duration>) -> Duration {
+        last.map_or(RETRY_PAUSE_MIN, |last| RETRY_PAUSE_MAX.min(last * 2))
+    }
+
     /// Whether the log after the saved state has grown enough to save the state again.
     #[must_use]
     pub fn is_log_long(&self, unsaved_bytes: u64) -> bool {
@@ -74,7 +94,7 @@ impl DiskBudget {
     }
 
     /// Returns the number of entries after which to save the state again, given that option of a journal.
-    pub(crate) fn unsaved_entries_max(&self, compact_after_entries: u64) -> u64 {
+    fn unsaved_entries_max(&self, compact_after_entries: u64) -> u64 {
         let adapted = ADAPTIVE_ENTRIES.max(self.grown_bytes() / BYTES_PER_ENTRY);
         CompactionLimit::from_option(compact_after_entries, ADAPTIVE_ENTRIES)
             .or(adapted)

@@ -13,12 +13,13 @@ use crate::encryption::key::Key;
 pub(crate) const SEAL_BYTES: usize = size_of::<Tag>() + size_of::<Nonce>();
 
 /// The beginning of an encrypted file: its stamp and 32 random bytes. Together they are the salt of its key.
-pub(crate) type Preamble = [u8; Stamp::SIZE + 32];
+pub type Preamble = [u8; Stamp::SIZE + 32];
 
 /// The key of one file.
 #[derive(Debug)]
-pub(crate) struct Cipher {
-    pub(crate) preamble: Preamble,
+pub struct Cipher {
+    /// The salt, which is stored before the sealed parts.
+    pub preamble: Preamble,
     /// The key that this one is derived from.
     #[cfg(unix)]
     pub(crate) source: Key,
@@ -29,14 +30,20 @@ pub(crate) struct Cipher {
 
 impl Cipher {
     /// Returns the cipher of a new file.
-    pub(crate) fn create(key: &Key, stamp: Stamp, purpose: &str) -> io::Result<Self> {
+    ///
+    /// # Errors
+    /// If the system has no random numbers.
+    pub fn create(key: &Key, stamp: Stamp, purpose: &str) -> io::Result<Self> {
         let mut preamble: Preamble = random()?;
         preamble[..Stamp::SIZE].copy_from_slice(&stamp.encode());
         Self::of(key, preamble, purpose)
     }
 
     /// Returns the cipher of an existing file.
-    pub(crate) fn of(key: &Key, preamble: Preamble, purpose: &str) -> io::Result<Self> {
+    ///
+    /// # Errors
+    /// Without the feature `encryption`.
+    pub fn of(key: &Key, preamble: Preamble, purpose: &str) -> io::Result<Self> {
         Ok(Self {
             aead: Aead::derive(key.as_bytes(), &preamble, purpose)?,
             preamble,
@@ -53,12 +60,10 @@ impl Cipher {
     }
 
     /// Seals the bytes from `start` on, and binds them to `context`.
-    pub(crate) fn seal(
-        &mut self,
-        bytes: &mut Vec<u8>,
-        start: usize,
-        context: &[u8],
-    ) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// If the system has no random numbers.
+    pub fn seal(&mut self, bytes: &mut Vec<u8>, start: usize, context: &[u8]) -> io::Result<()> {
         let counter = match self.counter {
             Some(last) => last.wrapping_add(1),
             None => u128::from_le_bytes(random()?),
@@ -73,7 +78,7 @@ impl Cipher {
 
     /// Replaces a sealed part with its content. `None` if it is not authentic.
     #[must_use]
-    pub(crate) fn open(&self, part: &mut Vec<u8>, context: &[u8]) -> Option<()> {
+    pub fn open(&self, part: &mut Vec<u8>, context: &[u8]) -> Option<()> {
         let (text, nonce) = part.split_last_chunk_mut()?;
         let len = self.aead.open(*nonce, context, text)?;
         part.truncate(len);

@@ -19,11 +19,6 @@ use crate::journal::commands::panicked;
 use crate::sync::lock;
 use crate::{LogPosition, Version};
 
-/// Pause before a failed save is retried. It doubles with each failure, because an attempt may write the whole state.
-const RETRY_PAUSE_MIN: Duration = Duration::from_millis(250);
-/// The longest pause. A transaction that needs the space does not wait for it.
-const RETRY_PAUSE_MAX: Duration = Duration::from_mins(1);
-
 /// Decides when to save the state, and notifies the callers that wait for it.
 pub(super) struct Compaction {
     pub(super) shared: Arc<JournalState>,
@@ -93,10 +88,7 @@ impl Compaction {
     pub(super) fn is_due(&self, reached: Version) -> bool {
         let entries = reached.get().saturating_sub(self.attempted.get());
         let limit = self.shared.options.compact_after_entries;
-        let is_due = entries >= self.budget.unsaved_entries_max(limit)
-            || self.budget.is_log_long(self.bytes)
-            || self.budget.has_state_shrunk()
-            || self.is_retry_due();
+        let is_due = self.budget.is_save_due(entries, self.bytes, limit) || self.is_retry_due();
         self.saving.is_none() && (is_due || !self.next_waiters.is_empty()) && self.shared.is_open()
     }
 
@@ -187,8 +179,8 @@ impl Compaction {
         if result.is_ok() {
             self.retry = None;
         } else {
-            let pause = self.retry.map_or(RETRY_PAUSE_MIN, |(_, pause)| pause * 2);
-            self.retry = Some((Instant::now(), pause.min(RETRY_PAUSE_MAX)));
+            let pause = DiskBudget::retry_pause(self.retry.map(|(_, pause)| pause));
+            self.retry = Some((Instant::now(), pause));
         }
         let mut stats = lock(&self.shared.log_stats);
         let before = stats.checkpoint_error.take();

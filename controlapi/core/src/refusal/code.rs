@@ -109,6 +109,7 @@ impl Refusal {
                 | AbortReason::NoQuorum { .. }
                 | AbortReason::FlushOverdue { .. }
                 | AbortReason::NotCaughtUp(_)
+                | AbortReason::DatabaseUnavailable(_)
                 | AbortReason::Overloaded { .. }
                 | AbortReason::Superseded
                 | AbortReason::Stopped

@@ -1,7 +1,8 @@
 //! Tests for implementations of [`Proposer`](crate::Proposer).
 //!
 //! [`conformance`] checks a log that starts empty, [`durability`] one that is reopened, and [`wrapper_conformance`] one that wraps
-//! another. They use a [`Recorder`], a replica that records every violation of the contract. The payloads are [`Blob`]s.
+//! another. [`replication`] checks a log with several replicas. They use a [`Recorder`], a replica that records every violation of the
+//! contract. The payloads are [`Blob`]s.
 //! [`Minimal`] is a log for tests of the code above a store. [`for_each_seed`] and [`Random`] help with simulations.
 //!
 //! ```
@@ -16,6 +17,7 @@ mod conformance;
 mod minimal;
 mod random;
 mod recorder;
+mod replication;
 mod seeds;
 mod wrapper;
 
@@ -27,5 +29,6 @@ pub use conformance::{conformance, durability, duties};
 pub use minimal::Minimal;
 pub use random::Random;
 pub use recorder::{End, Recorder};
+pub use replication::{Replicas, replication};
 pub use seeds::for_each_seed;
 pub use wrapper::wrapper_conformance;

@@ -1,11 +1,12 @@
-//! A lone member keeps the contract of a proposer.
+//! A lone member keeps the contract of a proposer, and so do three.
 
 use std::cell::Cell;
 use std::fs;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::support::until;
-use proposer::testing::{self, Blob, End, Recorder};
+use proposer::testing::{self, Blob, End, Recorder, Replicas};
 use proposer::{AbortReason, Proposer, Replica};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 
@@ -40,6 +41,42 @@ fn a_lone_member_keeps_its_log() {
     let dir = tempfile::tempdir().unwrap();
     let storage = || Storage::open(dir.path()).unwrap();
     testing::durability(|| member(storage(), RaftOptions::default()));
+}
+
+struct Trio(InProcess);
+
+const ADDRESSES: [&str; 3] = ["one", "two", "three"];
+
+impl Replicas for Trio {
+    type Log = Raft<Blob>;
+
+    fn open(&self, replica: usize) -> Self::Log {
+        let members: Vec<_> = (1..).map(MemberId::new).zip(ADDRESSES).collect();
+        let options = RaftOptions {
+            commit_timeout: Duration::from_secs(3),
+            ..RaftOptions::default()
+        };
+        Raft::builder(members[replica].0)
+            .members(&members)
+            .transport(self.0.member(ADDRESSES[replica]))
+            .storage(Storage::in_memory().unwrap())
+            .options(options)
+            .open()
+            .unwrap()
+    }
+
+    fn set_cut_off(&self, replica: usize, is_cut_off: bool) {
+        if is_cut_off {
+            self.0.isolate(ADDRESSES[replica]);
+        } else {
+            self.0.reconnect(ADDRESSES[replica]);
+        }
+    }
+}
+
+#[test]
+fn three_members_keep_the_contract() {
+    testing::replication(|| Trio(InProcess::new()));
 }
 
 /// With a state saved every few entries, most of the log is gone when the member comes back.

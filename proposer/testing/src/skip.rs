@@ -40,6 +40,8 @@ needs! {
     LINUX, "linux", "Linux";
     NETWORK_NAMESPACES, "network-namespaces", "root and the program `ip` to cut a manager off";
     NO_SYSTEM_STATE, "no-system-state", "a machine without /var/lib/statehouse, or a user other than root";
+    PGBOUNCER, "pgbouncer", "the program `pgbouncer` (apt-get install pgbouncer)";
+    POSTGRES, "postgres", "the programs of PostgreSQL (apt-get install postgresql, or put `initdb` on the PATH)";
     ROOT, "root", "root to create a file of another user";
     USER_NAMESPACES, "user-namespaces", "user namespaces and the program `unshare` to mount a small disk";
 }

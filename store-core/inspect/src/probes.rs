@@ -6,7 +6,7 @@ use axum::Router;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::routing::get;
-use proposer::ClusterStats;
+use proposer::{Cluster, ClusterStats};
 use store_core::{Schema, Store};
 use tokio::time::timeout;
 
@@ -21,7 +21,7 @@ type Answer = Result<&'static str, (StatusCode, &'static str)>;
 ///
 /// | route | fails if | so that |
 /// |---|---|---|
-/// | `/healthz` | the log has [failed](Store::failure), or a transaction [blocks all others](Store::is_wedged) | the process is restarted. A lost quorum never fails it, because a restart would not help |
+/// | `/healthz` | the log has [failed](Store::failure), or a transaction [blocks all others](Store::is_wedged) | the process is restarted. A lost quorum or database never fails it, because a restart would not help |
 /// | `/readyz` | also if the disk hangs, or a [linearizable read](Store::view_latest) does not succeed within 0.8 s | the member gets no requests, and a rolling restart waits until it has rejoined the quorum |
 /// | `/readyz?voter` | also if the store is a member of a cluster, and has no vote | a disruption budget counts only the members that the quorum counts |
 ///
@@ -57,7 +57,10 @@ async fn readiness<S: Schema>(State(store): State<Store<S>>, RawQuery(query): Ra
         return failed("this member has no state yet\n");
     }
     if !is_current {
-        return failed("this member has not caught up with a leader\n");
+        return failed(match store.cluster().and_then(Cluster::as_instances) {
+            Some(_) => "this instance has not caught up with the database\n",
+            None => "this member has not caught up with a leader\n",
+        });
     }
     let needs_vote = query.is_some_and(|query| query.split('&').any(|word| word == "voter"));
     if needs_vote && store.cluster().is_some_and(|it| !has_vote(&it.stats())) {

@@ -24,6 +24,9 @@ const STEP_TIME: Duration = Duration::from_secs(3);
 const HASH_TIME: Duration = Duration::from_mins(10);
 /// The pause after a round that has missed a member. It grows fourfold each time, up to the interval.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// What to do about a member that differs, and about an instance.
+const REPLACE: &str = "Then start a new member with an empty directory for each wrong one, and call `Raft::replace_member`";
+const RESTART: &str = "Then call `Postgres::compact_now` there, and restart each wrong one";
 
 /// Checks that all members hold the same objects: after the start, and then once per `interval`. Run it on every member. It returns when
 /// the store is closed or its log has failed. On a single store, it does nothing.
@@ -143,7 +146,8 @@ async fn compare(cluster: &dyn Cluster, own: &Participant, release: &str) -> boo
         }
     }
     let findings = judge(&hashes);
-    for report in reports(&findings, version) {
+    let remedy = cluster.as_instances().map_or(REPLACE, |_| RESTART);
+    for report in reports(&findings, version, remedy) {
         tracing::error!("{report}");
     }
     own.publish(findings);
@@ -169,7 +173,7 @@ fn judge(hashes: &BTreeMap<u64, Hashes>) -> Findings {
 }
 
 /// Describes the differences. If no majority agrees on a table, nothing shows which member is wrong, or that any is.
-fn reports(findings: &Findings, version: u64) -> Vec<String> {
+fn reports(findings: &Findings, version: u64, remedy: &str) -> Vec<String> {
     let members = findings.keys();
     let all_differ = |table: &&str| {
         findings
@@ -183,8 +187,7 @@ fn reports(findings: &Findings, version: u64) -> Vec<String> {
         if !own.is_empty() {
             reports.push(format!(
                 "member {member} differs in table `{}` at version {version}, among the members {members:?}. Check which members have the \
-                 right objects, and let one of them lead. Then start a new member with an empty directory for each wrong one, and call \
-                 `Raft::replace_member`",
+                 right objects, and let one of them lead. {remedy}",
                 own.join("`, `"),
             ));
         }
@@ -209,7 +212,7 @@ mod tests {
     fn only_a_member_that_differs_from_a_majority_is_to_be_replaced() {
         let of = |sets, jobs| Hashes::from([("set".to_owned(), sets), ("job".to_owned(), jobs)]);
         let hashes = BTreeMap::from([(1, of(1, 7)), (2, of(2, 7)), (3, of(3, 8))]);
-        let [member, table] = &reports(&judge(&hashes), 5)[..] else {
+        let [member, table] = &reports(&judge(&hashes), 5, REPLACE)[..] else {
             panic!("not two reports");
         };
         assert!(

@@ -112,6 +112,10 @@ mod tests {
             2,
         );
         assert_kept(
+            include_str!("../../tests/fixtures/admin-1-instances.jsonl"),
+            1,
+        );
+        assert_kept(
             include_str!("../../tests/fixtures/admin-1-restore.jsonl"),
             2,
         );

@@ -11,6 +11,7 @@ use store_core::{RestoreStateError, Schema, Snapshot, Store, TransactionError};
 
 use crate::Result;
 use crate::admin::message::{self, Answer};
+use crate::admin::status::noun;
 use crate::fields::ON_LOAD;
 use crate::format::list_dropped;
 
@@ -62,14 +63,14 @@ fn check_leader<S: Schema>(store: &Store<S>) -> Result {
     let Some(cluster) = store.cluster().filter(|it| it.leading_term().is_none()) else {
         return Ok(());
     };
-    let stats = cluster.stats();
+    let (stats, noun) = (cluster.stats(), noun(store));
     let mut others = stats.members.iter().filter(|it| it.id != stats.id);
     let why = match others.find(|it| it.is_leader) {
         Some(leader) => format!(
-            "run the command on member {} at {}",
+            "run the command on {noun} {} at {}",
             leader.id, leader.address
         ),
-        None => "this member knows none, and `status` shows why".to_owned(),
+        None => format!("this {noun} knows none, and `status` shows why"),
     };
     Err(format!("only the leader restores; {why}").into())
 }

@@ -3,12 +3,13 @@
 use std::io::{self, BufWriter, Write};
 use std::os::unix::net::UnixStream;
 
+use proposer::{Cluster, RequestError};
 use store_core::{BackupError, BackupReport, Schema, Store};
 
 use crate::Result;
 use crate::admin::message::{self, Answer, Request};
 use crate::admin::restorer::Restorer;
-use crate::admin::status::Status;
+use crate::admin::status::{Status, noun};
 
 const PIECE_BYTES: usize = 1 << 16;
 
@@ -41,6 +42,10 @@ impl<S: Schema> Service<S> {
                 self.restorer.run(&self.store, stream, key.map(Into::into), is_confirmed).map(Answer::Done)
             }
             (request, Some(member)) => member.carry_out(request, stream).map(Answer::Done),
+            (request, None) if let Some(instances) = self.store.cluster().and_then(Cluster::as_instances) => match request {
+                Request::HandOver => hand_over(instances.hand_over(), "instance", "no other instance runs that could lead").map(Answer::Done),
+                _ => Err("the instances share one log, so nobody adds or removes them; start or stop an instance instead".into()),
+            },
             (_, None) if self.store.cluster().is_some() => {
                 Err("the program has not given its member to the socket; it must call `AdminSocket::member`".into())
             }
@@ -58,7 +63,10 @@ impl<S: Schema> Service<S> {
         let out = BufWriter::with_capacity(PIECE_BYTES, Pieces(stream.try_clone()?));
         let (mut out, report) = backup.to_writer(out).wait().map_err(|error| match error {
             BackupError::View(_) if self.store.view().has_state() => {
-                format!("{error}. `--allow-stale` saves the state that this member has")
+                format!(
+                    "{error}. `--allow-stale` saves the state that this {} has",
+                    noun(&self.store)
+                )
             }
             _ => error.to_string(),
         })?;
@@ -119,7 +127,9 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
                     Some(old),
                 )
             }
-            Request::HandOver => return hand_over(self.hand_over().wait()),
+            Request::HandOver => {
+                return hand_over(self.hand_over().wait(), "member", "no other voter answers");
+            }
             Request::Status | Request::Backup { .. } | Request::Restore { .. } => {
                 unreachable!("the store answers these")
             }
@@ -151,18 +161,18 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
 /// The leader waits for several election timeouts in each attempt, so this needs no pause.
 #[cfg(feature = "raft")]
 fn await_answer(
-    addition: impl Fn() -> std::result::Result<(), proposer::RequestError>,
+    addition: impl Fn() -> std::result::Result<(), RequestError>,
     address: &str,
     wait_seconds: Option<u64>,
     stream: &UnixStream,
-) -> std::result::Result<(), proposer::RequestError> {
+) -> std::result::Result<(), RequestError> {
     let began = std::time::Instant::now();
     loop {
         let result = addition();
         let left = wait_seconds
             .unwrap_or(0)
             .saturating_sub(began.elapsed().as_secs());
-        let (Err(proposer::RequestError::Unreachable(new)), 1..) = (&result, left) else {
+        let (Err(RequestError::Unreachable(new)), 1..) = (&result, left) else {
             return result;
         };
         let text = format!(
@@ -174,19 +184,24 @@ fn await_answer(
     }
 }
 
-/// Describes the result of `Raft::hand_over`.
-#[cfg(feature = "raft")]
-fn hand_over(result: std::result::Result<bool, proposer::RequestError>) -> Result<String> {
-    use proposer::RequestError::NotLeader;
+/// Describes the result of a hand-over by a `replica`. `if_alone` says why nobody could take over.
+fn hand_over(
+    result: std::result::Result<bool, RequestError>,
+    replica: &str,
+    if_alone: &str,
+) -> Result<String> {
+    use RequestError::NotLeader;
 
     match result {
-        Ok(true) => Ok("another member has taken over".to_owned()),
-        Ok(false) => Err("this member still leads, because no other voter answers".into()),
+        Ok(true) => Ok(format!("another {replica} has taken over")),
+        Ok(false) => Err(format!("this {replica} still leads, because {if_alone}").into()),
         Err(NotLeader {
             leader: Some(leader),
-        }) => Ok(format!("this member does not lead; the leader is {leader}")),
+        }) => Ok(format!(
+            "this {replica} does not lead; the leader is {leader}"
+        )),
         Err(NotLeader { leader: None }) => {
-            Ok("this member does not lead, and knows no leader".to_owned())
+            Ok(format!("this {replica} does not lead, and knows no leader"))
         }
         Err(error) => Err(error.into()),
     }

@@ -57,7 +57,7 @@ struct Running {
 struct Turn(Arc<Running>);
 
 impl<S: Schema> AdminSocket<S> {
-    /// Offers `status`, `backup` and `restore` for a store on any log.
+    /// Offers `status`, `backup` and `restore` for a store on any log, and `hand-over` for an instance on PostgreSQL.
     pub fn new(store: &Store<S>) -> Self {
         Self(Service {
             store: store.clone(),

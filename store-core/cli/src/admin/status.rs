@@ -35,6 +35,9 @@ struct Cluster {
     term: u64,
     certificate_expiry: Option<u64>,
     members: Vec<Member>,
+    /// Whether the members are instances that share one log. Release 0.2.12 ignores this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_instances: bool,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,10 +52,17 @@ struct Member {
     lag: u64,
 }
 
+/// Returns what operators call this process.
+pub(super) fn noun<S: Schema>(store: &Store<S>) -> &'static str {
+    let instances = store.cluster().and_then(proposer::Cluster::as_instances);
+    instances.map_or("member", |_| "instance")
+}
+
 impl Status {
     pub(super) fn of<S: Schema>(store: &Store<S>) -> Self {
         let (view, stats, log) = (store.view(), store.stats(), store.log_stats());
         let cluster = store.cluster().map(proposer::Cluster::stats);
+        let instances = store.cluster().and_then(proposer::Cluster::as_instances);
         let checkpoint_error = log.as_ref().and_then(|log| log.checkpoint_error.as_ref());
         let has_expired = |of: &ClusterStats| {
             of.certificate_expiry
@@ -78,15 +88,19 @@ impl Status {
             ),
             when(
                 cluster.as_ref().is_some_and(has_no_leader),
-                "this member knows no leader",
+                &format!("this {} knows no leader", noun(store)),
             ),
             when(
                 cluster.as_ref().is_some_and(has_expired),
                 "the certificate of this member has expired",
             ),
         ];
-        let members = cluster.iter().flat_map(|of| &of.members);
-        let of_members = members.filter_map(|it| {
+        // An instance that is silent has gone, which is no problem.
+        let members = cluster.iter().filter(|_| instances.is_none());
+        let of_instance = instances
+            .into_iter()
+            .flat_map(proposer::Instances::problems);
+        let of_members = members.flat_map(|of| &of.members).filter_map(|it| {
             let what = match (it.is_voter, it.is_in_contact) {
                 (true, true) => return None,
                 (true, false) => "has a vote, but is silent",
@@ -102,18 +116,23 @@ impl Status {
             epoch: Some(view.epoch().to_string()),
             state_bytes: stats.state_bytes,
             quota: stats.quota,
-            problems: problems.into_iter().flatten().chain(of_members).collect(),
+            problems: problems
+                .into_iter()
+                .flatten()
+                .chain(of_instance)
+                .chain(of_members)
+                .collect(),
             log: log.map(|log| Log {
                 bytes: log.bytes,
                 last_checkpoint: log.last_checkpoint.map(seconds),
             }),
-            cluster: cluster.map(Cluster::of),
+            cluster: cluster.map(|stats| Cluster::of(stats, instances.is_some())),
         }
     }
 }
 
 impl Cluster {
-    fn of(stats: ClusterStats) -> Self {
+    fn of(stats: ClusterStats, has_instances: bool) -> Self {
         let members = stats.members.into_iter().map(|member| Member {
             id: member.id.to_string(),
             address: member.address,
@@ -129,6 +148,7 @@ impl Cluster {
             term: stats.term.get(),
             certificate_expiry: stats.certificate_expiry.map(seconds),
             members: members.collect(),
+            has_instances,
         }
     }
 }
@@ -138,11 +158,13 @@ impl fmt::Display for Status {
         let now = seconds(SystemTime::now());
         let mut line = |name: &str, value: String| writeln!(f, "{name:<12} {value}");
         if let Some(cluster) = &self.cluster {
-            line("member", cluster.member.clone())?;
-            line(
-                "cluster",
-                cluster.id.as_deref().unwrap_or("not known").to_owned(),
-            )?;
+            let [one, all] = if cluster.has_instances {
+                ["instance", "service"]
+            } else {
+                ["member", "cluster"]
+            };
+            line(one, cluster.member.clone())?;
+            line(all, cluster.id.as_deref().unwrap_or("not known").to_owned())?;
             line("term", cluster.term.to_string())?;
             if let Some(left) = cluster
                 .certificate_expiry
@@ -175,22 +197,24 @@ impl fmt::Display for Status {
             line("problem", problem.clone())?;
         }
         match &self.cluster {
-            Some(cluster) if !cluster.members.is_empty() => write_members(f, &cluster.members),
+            Some(cluster) if !cluster.members.is_empty() => write_members(f, cluster),
             _ => Ok(()),
         }
     }
 }
 
-fn write_members(f: &mut fmt::Formatter<'_>, members: &[Member]) -> fmt::Result {
+fn write_members(f: &mut fmt::Formatter<'_>, cluster: &Cluster) -> fmt::Result {
+    let members = &cluster.members;
+    let last = if cluster.has_instances {
+        "NAME"
+    } else {
+        "ADDRESS"
+    };
     let width = members
         .iter()
         .map(|member| member.id.len())
         .fold("ID".len(), usize::max);
-    writeln!(
-        f,
-        "\n{:width$}  ROLE      HEALTH      LAG     ADDRESS",
-        "ID"
-    )?;
+    writeln!(f, "\n{:width$}  ROLE      HEALTH      LAG     {last}", "ID")?;
     for member in members {
         let role = match (member.is_leader, member.is_voter) {
             (true, _) => "leader",

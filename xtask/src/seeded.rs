@@ -6,7 +6,8 @@ pub(crate) const PROGRAMS: [&str; 9] = [
 ];
 
 /// Modules of the programs whose other tests mostly wait for timeouts.
-pub(crate) const MODULES: [(&str, &str); 5] = [
+pub(crate) const MODULES: [(&str, &str); 6] = [
+    ("postgres", "faults"),
     ("raft", "damage"),
     ("raft", "disk_use"),
     ("raft", "power_loss"),

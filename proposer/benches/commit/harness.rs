@@ -1,6 +1,6 @@
 //! Drives a log with a replica that keeps only its position, so that a benchmark shows the cost of the log alone.
 //!
-//! The benchmark of `proposer-raft` includes this file, too.
+//! The benchmarks of `proposer-postgres` and `proposer-raft` include this file, too.
 
 use std::io::{self, Read, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};

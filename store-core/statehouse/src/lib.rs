@@ -14,6 +14,7 @@
 //! [`proposer`]: crate::proposer
 //! [`store-service`]: crate::service
 //! [`store-inspect`]: crate::inspect
+//! [`proposer-postgres`]: crate::postgres
 //! [`proposer-raft`]: crate::raft
 //! [`store-cli`]: crate::cli
 //! [An operator]: crate#in-the-repository
@@ -27,6 +28,7 @@
 //! [`TestCluster`]: raft::testing::TestCluster
 //! [`cli`]: cli
 //! [`inspect`]: inspect
+//! [`postgres`]: postgres
 //! [`prelude`]: prelude
 //! [`raft`]: raft
 //! [`service`]: service
@@ -46,7 +48,12 @@
 //! - `store-core/statehouse/examples/jobs/main.rs`
 // The tutorial links to the modules of all features.
 #![cfg_attr(
-    not(all(feature = "cli", feature = "inspect", feature = "raft")),
+    not(all(
+        feature = "cli",
+        feature = "inspect",
+        feature = "postgres",
+        feature = "raft"
+    )),
     allow(rustdoc::broken_intra_doc_links)
 )]
 
@@ -91,6 +98,11 @@ pub use prelude::*;
 ///
 #[doc(inline)]
 pub use proposer;
+/// The log in PostgreSQL. Needs the feature `postgres`.
+///
+#[cfg(feature = "postgres")]
+#[doc(inline)]
+pub use proposer_postgres as postgres;
 /// The replicated log. Needs the feature `raft`.
 ///
 #[cfg(feature = "raft")]

@@ -16,6 +16,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("watch-queue", &[]),
     ("store-derive", &[]),
     ("store-core", &["proposer", "watch-queue", "store-derive"]),
+    ("proposer-postgres", &["proposer"]),
     ("proposer-raft", &["proposer"]),
     ("store-service", &["proposer", "store-core"]),
     (
@@ -28,6 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "store-cli",
             "proposer",
+            "proposer-postgres",
             "proposer-raft",
             "store-derive",
             "store-core",
@@ -171,6 +173,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
             "store-inspect",
         ],
     ),
+    ("proposer-postgres", &["proposer-testing", "statehouse"]),
     ("store-service", &["statehouse"]),
     (
         "store-misuse",
@@ -241,6 +244,7 @@ const RESTRICTIONS: &[Restriction] = &[
             "controlapi",
             "control-testing",
             "statectl",
+            "proposer-postgres",
             "proposer-raft",
             "store-service",
             "store-inspect",

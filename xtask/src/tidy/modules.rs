@@ -35,6 +35,10 @@ const ONE_CONCEPT: &[(&str, &[&str])] = &[
 const LAYERS: &[(&str, &str)] = &[
     ("proposer/src", "raft_log > journal > disk > encryption"),
     (
+        "proposer/postgres/src",
+        "database > log > instance > driver > courier > setup > history > checkpoint > state > tables > connection",
+    ),
+    (
         "proposer/raft/src",
         "testing > raft > member > storage > shared > transport > base",
     ),

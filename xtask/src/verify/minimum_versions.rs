@@ -26,7 +26,7 @@ control-core = { path = "../../controlapi/core" }
 
 [dependencies.statehouse]
 path = "../../store-core/statehouse"
-features = ["chrono", "cli", "inspect", "ipnet", "jiff", "raft", "time", "uuid"]
+features = ["chrono", "cli", "inspect", "ipnet", "jiff", "postgres", "raft", "time", "uuid"]
 "#;
 
 /// Resolves the oldest versions, and checks the project.

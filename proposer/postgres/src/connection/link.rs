@@ -1,0 +1,100 @@
+//! One open connection. The server runs its statements in order, and each commits by itself.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use futures_util::future::BoxFuture;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::task::AbortHandle;
+use tokio_postgres::error::Severity;
+use tokio_postgres::{AsyncMessage, Client, Row, Socket};
+
+use crate::connection::statement::Statement;
+use crate::trouble::Result;
+
+/// The rows of a statement. They arrive only after its commit.
+pub(crate) type Answer = BoxFuture<'static, Result<Vec<Row>>>;
+
+/// Receives the notifications of a channel.
+#[derive(Clone)]
+pub(crate) struct Listener {
+    /// A plain name of SQL.
+    pub(crate) channel: String,
+    pub(crate) receive: Arc<dyn Fn(&str) + Send + Sync>,
+}
+
+/// Dropping it closes the socket. That cancels nothing: the server still finishes a commit.
+pub(crate) struct Connection {
+    client: Arc<Client>,
+    quoted_schema: String,
+    has_warning: Arc<AtomicBool>,
+    task: AbortHandle,
+}
+
+impl Connection {
+    /// The current runtime moves its bytes from now on.
+    pub(super) fn new<T: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
+        client: Client,
+        mut socket: tokio_postgres::Connection<Socket, T>,
+        quoted_schema: &str,
+        listener: Option<&Listener>,
+    ) -> Self {
+        let (has_warning, listener) = (Arc::<AtomicBool>::default(), listener.cloned());
+        let warned = Arc::clone(&has_warning);
+        let task = tokio::spawn(async move {
+            while let Some(Ok(message)) = poll_fn(|context| socket.poll_message(context)).await {
+                match (message, &listener) {
+                    (AsyncMessage::Notification(hint), Some(listener))
+                        if hint.channel() == listener.channel =>
+                    {
+                        (listener.receive)(hint.payload());
+                    }
+                    (AsyncMessage::Notice(notice), _)
+                        if notice.parsed_severity() == Some(Severity::Warning) =>
+                    {
+                        warned.store(true, Relaxed);
+                    }
+                    _ => {}
+                }
+            }
+        });
+        Self {
+            client: Arc::new(client),
+            quoted_schema: quoted_schema.to_owned(),
+            has_warning,
+            task: task.abort_handle(),
+        }
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.client.is_closed()
+    }
+
+    /// Sends the statement when the answer is first polled. The caller sets the deadline.
+    pub(crate) fn send(&self, statement: Statement) -> Answer {
+        let client = Arc::clone(&self.client);
+        let sql = self.in_schema(statement.sql);
+        Box::pin(async move { Ok(client.query_typed(&sql, &statement.parameters()).await?) })
+    }
+
+    /// Runs several statements without parameters. The caller sets the deadline.
+    pub(crate) async fn run_script(&self, sql: &str) -> Result {
+        Ok(self.client.batch_execute(&self.in_schema(sql)).await?)
+    }
+
+    fn in_schema(&self, sql: &str) -> String {
+        sql.replace('@', &self.quoted_schema)
+    }
+
+    /// Whether the server has sent a warning since the last call.
+    pub(crate) fn take_warning(&self) -> bool {
+        self.has_warning.swap(false, Relaxed)
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}

@@ -1,0 +1,145 @@
+//! Finds the host that takes writes, logs in, and checks the server's settings.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use tokio::time::timeout;
+use tokio_postgres::config::SslMode;
+
+use crate::connection::address::{Address, Host};
+use crate::connection::link::{Connection, Listener};
+use crate::connection::statement::statement;
+use crate::options::PostgresOptions;
+use crate::trouble::{Result, Trouble};
+
+/// PostgreSQL would cut a longer name, and two services could then share a schema.
+const SCHEMA_BYTES_MAX: usize = 63;
+
+const SETTINGS: &str = "select current_setting('server_version_num')::int8 as version,
+    current_setting('synchronous_commit') <> 'off' as commit_waits, current_setting('fsync') = 'on' as has_fsync,
+    current_setting('transaction_isolation') = 'read committed' as is_read_committed";
+
+pub(crate) type Password = Arc<dyn Fn() -> io::Result<String> + Send + Sync>;
+
+/// Everything that a connection needs.
+#[derive(Clone)]
+pub(crate) struct Target {
+    address: Address,
+    pub(crate) schema: String,
+    pub(crate) quoted_schema: String,
+    pub(crate) password: Option<Password>,
+    pub(crate) options: PostgresOptions,
+    /// The host that has worked last, which is tried first.
+    last_host: Arc<AtomicUsize>,
+}
+
+impl Target {
+    pub(crate) fn new(url: &str, schema: &str) -> Result<Self> {
+        let address = Address::parse(url)?;
+        if !(1..=SCHEMA_BYTES_MAX).contains(&schema.len())
+            || schema.contains('\0')
+            || schema == "$user"
+        {
+            return Err(Trouble::settings(format!(
+                "the name of the schema must have 1 to {SCHEMA_BYTES_MAX} bytes and no zero byte, and must not be `$user`"
+            )));
+        }
+        Ok(Self {
+            address,
+            schema: schema.to_owned(),
+            quoted_schema: format!("\"{}\"", schema.replace('"', "\"\"")),
+            password: None,
+            options: PostgresOptions::default(),
+            last_host: Arc::default(),
+        })
+    }
+
+    /// Names the schema, the database and the hosts.
+    pub(crate) fn place(&self) -> String {
+        let hosts = &self.address.hosts;
+        let database = hosts[0].config.get_dbname();
+        let database = database.map_or("the role's database".to_owned(), |it| {
+            format!("database {it:?}")
+        });
+        let names: Vec<_> = hosts.iter().map(|host| &*host.name).collect();
+        let names = names.join(",");
+        format!("schema {:?} of {database} at {names}", self.schema)
+    }
+
+    /// Whether notifications reach a connection.
+    pub(crate) const fn can_listen(&self) -> bool {
+        !self.address.is_pooled
+    }
+
+    /// Tries each host once. Each has a deadline of its own, so a silent one does not hide the others.
+    pub(super) async fn log_in(&self, listener: Option<&Listener>) -> Result<Connection> {
+        let (hosts, first) = (&self.address.hosts, self.last_host.load(Relaxed));
+        let mut failures = Vec::new();
+        for at in (first..hosts.len()).chain(0..first) {
+            let limit = hosts[at].config.get_connect_timeout();
+            let limit = limit.copied().unwrap_or(self.options.timeout);
+            // Also if the caller gives up first, the next login begins with another host.
+            self.last_host.store((at + 1) % hosts.len(), Relaxed);
+            let attempt = timeout(limit, self.log_in_at(&hosts[at], listener)).await;
+            match attempt.unwrap_or_else(|_| Err(Trouble::timeout(limit))) {
+                Ok(connection) => {
+                    self.last_host.store(at, Relaxed);
+                    return Ok(connection);
+                }
+                Err(trouble) if hosts.len() == 1 => return Err(trouble),
+                Err(trouble) => failures.push(format!("{}: {trouble}", hosts[at].name)),
+            }
+        }
+        Err(Trouble::unavailable(failures.join("; ")))
+    }
+
+    async fn log_in_at(&self, host: &Host, listener: Option<&Listener>) -> Result<Connection> {
+        let mut config = host.config.clone();
+        if config.get_connect_timeout().is_none() {
+            // Leaves time for the other addresses of the host.
+            config.connect_timeout(self.options.timeout / 3);
+        }
+        if let Some(source) = self.password.clone() {
+            let password = tokio::task::spawn_blocking(move || source()).await;
+            let password = password.map_err(io::Error::other).flatten();
+            config.password(password.map_err(|error| {
+                Trouble::unavailable(format!("cannot get the password: {error}"))
+            })?);
+        }
+        let mut first_error = None;
+        for &attempt in self.address.tls.attempts(host.is_socket) {
+            let tls = self.address.tls.connector(attempt)?;
+            match config.ssl_mode(attempt).connect(tls).await {
+                Ok((client, socket)) => {
+                    let connection = Connection::new(client, socket, &self.quoted_schema, listener);
+                    self.check_settings(&connection).await?;
+                    return Ok(connection);
+                }
+                // The attempt with TLS says more.
+                Err(error) if attempt != SslMode::Disable => first_error = Some(error),
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+        Err(first_error.expect("each mode has an attempt").into())
+    }
+
+    async fn check_settings(&self, connection: &Connection) -> Result {
+        let rows = connection.send(statement!(SETTINGS)).await?;
+        let row = rows.first();
+        let row = row.ok_or_else(|| Trouble::unavailable("the server shows no settings"))?;
+        let what = if row.try_get::<_, i64>("version")? < 140_000 {
+            "the log needs PostgreSQL 14 or later"
+        } else if !row.try_get("commit_waits")? {
+            "`synchronous_commit` is off, so a crash would lose acknowledged writes; run `ALTER ROLE ... SET synchronous_commit = on`"
+        } else if !(row.try_get("has_fsync")? || self.options.is_durable_without_fsync) {
+            "`fsync` is off, so a power loss would lose acknowledged writes; turn it on. If your provider makes commits durable in \
+             another way, set the option `is_durable_without_fsync`"
+        } else if !row.try_get("is_read_committed")? {
+            "the log needs the default isolation level; run `ALTER ROLE ... SET default_transaction_isolation = 'read committed'`"
+        } else {
+            return Ok(());
+        };
+        Err(Trouble::settings(what))
+    }
+}

@@ -1,0 +1,127 @@
+//! Says where a log is, and how to reach it.
+
+use std::io::{self, Read};
+use std::sync::Arc;
+use std::{fmt, thread};
+
+use proposer::{DatabaseProblem, Key, Payload, StartError};
+
+use crate::connection::Target;
+use crate::courier::new_runtime;
+use crate::driver::Plan;
+use crate::instance::start_error;
+use crate::log::Postgres;
+use crate::options::PostgresOptions;
+use crate::setup::{self, Origin};
+use crate::trouble::Trouble;
+
+/// A schema in a PostgreSQL database, which holds the log of one service. Making this value connects to nothing.
+#[derive(Clone)]
+#[must_use]
+pub struct Database {
+    target: Target,
+    key: Option<Key>,
+}
+
+impl Database {
+    /// Takes a URL such as `postgres://jobs@db.example/app?sslmode=verify-full&sslrootcert=ca.pem`, and the name of a schema.
+    ///
+    /// The name is used as it is, so `Jobs` and `jobs` differ. The [crate's page](crate#the-url) lists the parameters of the URL.
+    ///
+    /// # Errors
+    /// If the URL is malformed or has an unknown parameter, or the name is empty or longer than 63 bytes. No error quotes the URL.
+    pub fn new(url: &str, schema: &str) -> Result<Self, StartError> {
+        let target = Target::new(url, schema);
+        let target = target
+            .map_err(|trouble| start_error("the address of the database".to_owned(), trouble))?;
+        Ok(Self { target, key: None })
+    }
+
+    /// Asks `password` before each login, instead of using the one in the URL. Use it for a file that is renewed, or for a provider's token.
+    ///
+    /// It runs on a thread of the log, and may block. Its error is shown, so it must not contain the password.
+    pub fn password(
+        mut self,
+        password: impl Fn() -> io::Result<String> + Send + Sync + 'static,
+    ) -> Self {
+        self.target.password = Some(Arc::new(password));
+        self
+    }
+
+    /// Encrypts the log, the checkpoints, the forwarded commands and the store's backups. Tables are encrypted from their creation, or never.
+    pub fn key(mut self, key: Key) -> Self {
+        self.key = Some(key);
+        self
+    }
+
+    /// Replaces the default options. The start checks them.
+    pub fn options(mut self, options: PostgresOptions) -> Self {
+        self.target.options = options;
+        self
+    }
+
+    /// Returns the log of an instance. Its start, in `Store::new`, reads the state, and **fails if the tables do not exist**.
+    #[must_use = "nothing happens until a store starts the log"]
+    pub fn open<T: Payload>(&self) -> Postgres<T> {
+        self.log(Origin::Existing)
+    }
+
+    /// Like [`open`](Self::open), but the start first creates empty tables, and **fails if they exist**. It also creates a missing schema.
+    ///
+    /// Call it from a command that an operator runs once. A program that fell back to it would turn a wrong URL into an empty service.
+    #[must_use = "nothing happens until a store starts the log"]
+    pub fn create<T: Payload>(&self) -> Postgres<T> {
+        self.log(Origin::Empty)
+    }
+
+    /// Like [`create`](Self::create), with the state of a backup from any log. An encrypted backup must have this log's [key](Self::key).
+    ///
+    /// The start checks the whole backup first, and then creates everything in one transaction. A new epoch begins, and the versions and
+    /// fencing tokens exceed those of the backup's history.
+    #[must_use = "nothing happens until a store starts the log"]
+    pub fn create_from<T: Payload>(&self, backup: impl Read + Send + 'static) -> Postgres<T> {
+        self.log(Origin::Backup(Box::new(backup)))
+    }
+
+    fn log<T: Payload>(&self, origin: Origin) -> Postgres<T> {
+        let key = self.key.clone();
+        Postgres::new(self.target.clone(), Plan { origin, key })
+    }
+
+    /// Replaces the [key](Self::key) that opens the tables. Repeating the call is safe.
+    ///
+    /// Running instances go on, but their backups have the old key until you restart them with the new one. The rows are not rewritten, so
+    /// the old key still reads them together with an old dump. If that matters, create other tables from a backup instead.
+    ///
+    /// # Errors
+    /// If the tables have neither key, or the database is unavailable.
+    ///
+    /// # Blocking
+    /// Blocks until the database has answered.
+    pub fn change_key(&self, new: &Key) -> Result<(), StartError> {
+        let change = || {
+            let old = self.key.as_ref();
+            let old =
+                old.ok_or_else(|| Trouble::new(DatabaseProblem::Key, "give the current key, too"))?;
+            let runtime = new_runtime().map_err(|error| Trouble::unavailable(error.to_string()))?;
+            let changed =
+                runtime.block_on(setup::change_key(&Arc::new(self.target.clone()), old, new));
+            runtime.shutdown_background();
+            changed
+        };
+        // The caller's thread may belong to another runtime.
+        let changed = thread::scope(|scope| scope.spawn(change).join());
+        let changed = changed.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        changed.map_err(|trouble| start_error(self.target.place(), trouble))
+    }
+}
+
+/// Shows neither the password nor the key.
+impl fmt::Debug for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Database")
+            .field("place", &self.target.place())
+            .field("options", &self.target.options)
+            .finish_non_exhaustive()
+    }
+}

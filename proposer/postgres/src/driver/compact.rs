@@ -1,0 +1,134 @@
+//! Decides when the leader saves a checkpoint, by the rules of a journal. Another thread saves it, while commits go on.
+
+use std::io;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use proposer::erased::Replica;
+use proposer::log::DiskBudget;
+use proposer::{JournalOptions, RequestError, threads};
+
+use crate::checkpoint::{self, Checkpoint};
+use crate::options::PostgresOptions;
+use crate::state::{Compaction, Shared, lock};
+
+pub(super) struct Compactor {
+    budget: DiskBudget,
+    rows_max: u64,
+    current: Checkpoint,
+    /// The thread, and the callers that wait for it.
+    saving: Option<(JoinHandle<io::Result<Checkpoint>>, Vec<Compaction>)>,
+    /// If the last attempt has failed: when it did, and the pause before the next one.
+    retry: Option<(Instant, Duration)>,
+}
+
+impl Compactor {
+    pub(super) fn new(options: &PostgresOptions) -> Self {
+        let limits = JournalOptions::default().with_compaction_bytes(options.compaction);
+        Self {
+            budget: DiskBudget::new(limits.compact_after_bytes, 0),
+            rows_max: limits.compact_after_entries,
+            current: Checkpoint::default(),
+            saving: None,
+            retry: None,
+        }
+    }
+
+    /// Begins a term.
+    pub(super) const fn continue_from(&mut self, current: Checkpoint) {
+        self.current = current;
+    }
+
+    /// Ends a save that is complete, and begins one that is due. The replica must have applied everything up to the shared cursor.
+    pub(super) fn poll(&mut self, shared: &Arc<Shared>, replica: &Arc<Replica>, term: Option<i64>) {
+        if let Some((thread, waiters)) = self.saving.take_if(|(thread, _)| thread.is_finished()) {
+            let saved = thread
+                .join()
+                .unwrap_or_else(|_| Err(io::Error::other("saving the state has panicked")));
+            self.record(shared, &saved, waiters);
+        }
+        if self.saving.is_some() {
+            return;
+        }
+        let waiters = std::mem::take(&mut *lock(&shared.compactions));
+        let Some(term) = term.filter(|_| lock(&shared.intake).term().is_ok()) else {
+            if term.is_none() && self.retry.take().is_some() {
+                // The checkpoints are now another instance's duty.
+                lock(&shared.log_stats).checkpoint_error = None;
+            }
+            for waiter in waiters {
+                let leader = lock(&shared.roster).other_leader();
+                _ = waiter.send(Err(RequestError::NotLeader { leader }));
+            }
+            return;
+        };
+        let (cursor, saved) = (*lock(&shared.cursor), self.current.cursor);
+        let [rows, bytes] = [cursor.seq - saved.seq, cursor.total - saved.total]
+            .map(|it| it.try_into().unwrap_or(0));
+        self.budget
+            .observe(replica.state_bytes(), self.current.bytes);
+        let is_due = match self.retry {
+            Some((failed, pause)) => failed.elapsed() >= pause,
+            None => self.budget.is_save_due(rows, bytes, self.rows_max),
+        };
+        if !is_due && waiters.is_empty() {
+            return;
+        }
+        self.budget.begin_save(0);
+        let (own, replica) = (Arc::clone(shared), Arc::clone(replica));
+        let thread = threads::builder("postgres-save").spawn(move || {
+            own.adopt_thread();
+            checkpoint::save(&own, &*replica, term, cursor)
+        });
+        match thread {
+            Ok(thread) => self.saving = Some((thread, waiters)),
+            Err(error) => self.record(shared, &Err(threads::not_started(error)), waiters),
+        }
+    }
+
+    fn record(
+        &mut self,
+        shared: &Shared,
+        saved: &io::Result<Checkpoint>,
+        waiters: Vec<Compaction>,
+    ) {
+        match saved {
+            Ok(checkpoint) => {
+                // Another leader may have saved a later one meanwhile.
+                if checkpoint.cursor.seq >= self.current.cursor.seq {
+                    self.current = *checkpoint;
+                }
+                self.retry = None;
+            }
+            Err(error) => {
+                if self.retry.is_none() {
+                    tracing::warn!(
+                        "cannot save a checkpoint, so the log keeps growing; retrying: {error}"
+                    );
+                }
+                self.retry = Some((
+                    Instant::now(),
+                    DiskBudget::retry_pause(self.retry.map(|(_, pause)| pause)),
+                ));
+            }
+        }
+        lock(&shared.log_stats).record_checkpoint(saved.as_ref().err());
+        for waiter in waiters {
+            _ = waiter.send(
+                saved
+                    .as_ref()
+                    .map(drop)
+                    .map_err(|error| RequestError::Failed(error.to_string())),
+            );
+        }
+    }
+
+    /// Waits for the thread, whose next statement fails after a stop.
+    pub(super) fn finish(&mut self, shared: &Shared) {
+        if let Some((thread, _)) = self.saving.take() {
+            _ = thread.join();
+        }
+        lock(&shared.compactions).clear();
+    }
+}

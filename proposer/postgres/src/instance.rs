@@ -1,0 +1,158 @@
+//! The calls of a program into an instance. They only change the shared state and wake its threads.
+
+mod cluster;
+
+use std::sync::{Arc, Mutex, OnceLock, mpsc};
+
+use proposer::erased::{AnyPayload, PayloadType, Proposal, Rejected, Replica};
+use proposer::process::Process;
+use proposer::threads::{self, Joinable};
+use proposer::{
+    AbortReason, Change, HistoryError, Key, LogStats, ProposalId, RequestError, StartError, Version,
+};
+
+use crate::connection::Target;
+use crate::driver::{self, Plan};
+use crate::history;
+use crate::state::{Shared, lock};
+use crate::trouble::Trouble;
+
+pub(crate) struct Instance {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) key: Option<Key>,
+    pub(crate) process: Process,
+    /// The start takes it.
+    plan: Mutex<Option<Plan>>,
+    driver: OnceLock<Joinable>,
+}
+
+pub(crate) fn start_error(place: String, Trouble { problem, what }: Trouble) -> StartError {
+    StartError::Database {
+        place,
+        problem,
+        what,
+    }
+}
+
+impl Instance {
+    pub(crate) fn new(target: Target, plan: Plan, payloads: PayloadType) -> Self {
+        Self {
+            shared: Arc::new(Shared::new(target, payloads)),
+            key: plan.key.clone(),
+            process: Process::current(),
+            plan: Mutex::new(Some(plan)),
+            driver: OnceLock::new(),
+        }
+    }
+
+    pub(crate) fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
+        let (place, (report, result)) = (self.shared.target.place(), mpsc::channel());
+        self.process.check_start(&place)?;
+        // A stop waits for this lock, so that it finds the thread.
+        let mut unused = lock(&self.plan);
+        let (plan, shared) = (
+            unused.take().ok_or(StartError::Started)?,
+            Arc::clone(&self.shared),
+        );
+        let thread = threads::builder("postgres-log")
+            .spawn(move || driver::run(&shared, replica, plan, &report));
+        let spawned = thread.map(|thread| _ = self.driver.set(Joinable::new(thread)));
+        drop(unused);
+        let spawned =
+            spawned.map_err(|error| Trouble::unavailable(threads::not_started(error).to_string()));
+        let started =
+            spawned.and_then(|()| result.recv().unwrap_or_else(|_| Err(Trouble::stopped())));
+        started.map_err(|trouble| {
+            self.stop();
+            start_error(place, trouble)
+        })
+    }
+
+    pub(crate) fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
+        let max = self.shared.target.options.payload_bytes_max;
+        let begins_group = lock(&self.shared.intake).accept(proposal, max)?;
+        if begins_group {
+            self.shared.work.notify_one();
+        }
+        Ok(())
+    }
+
+    pub(crate) fn joins_previous(&self, id: ProposalId) -> bool {
+        lock(&self.shared.intake).joins_previous(id)
+    }
+
+    pub(crate) fn changes_between(
+        &self,
+        after: Version,
+        through: Version,
+        bytes: usize,
+    ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+        self.process
+            .check()
+            .map_err(|reason| HistoryError::Failed(reason.to_string()))?;
+        history::between(&self.shared, after, through, bytes)
+    }
+
+    pub(crate) fn log_stats(&self) -> Option<LogStats> {
+        self.process
+            .is_current()
+            .then(|| lock(&self.shared.log_stats).clone())
+    }
+
+    /// Checks that this instance leads, and that the caller may wait for it.
+    fn check_request(&self) -> Result<(), RequestError> {
+        self.process
+            .check()
+            .map_err(|reason| RequestError::Failed(reason.to_string()))?;
+        if self.shared.is_own_thread() {
+            return Err(RequestError::Failed(
+                "a callback of the log cannot wait for the log".to_owned(),
+            ));
+        }
+        lock(&self.shared.intake)
+            .term()
+            .map(drop)
+            .map_err(request_error)
+    }
+
+    pub(crate) fn compact_now(&self) -> Result<(), RequestError> {
+        self.check_request()?;
+        let (sender, result) = mpsc::channel();
+        let mut waiters = lock(&self.shared.compactions);
+        if self.shared.is_stopping() {
+            return Err(RequestError::Stopped);
+        }
+        waiters.push(sender);
+        drop(waiters);
+        self.shared.work.notify_one();
+        result.recv().unwrap_or(Err(RequestError::Stopped))
+    }
+
+    pub(crate) fn stop(&self) {
+        if !self.process.is_current() {
+            return;
+        }
+        self.shared.end(AbortReason::Stopped);
+        if self.shared.is_own_thread() {
+            return;
+        }
+        drop(lock(&self.plan).take());
+        if let Some(driver) = self.driver.get() {
+            driver.join(|| ());
+        }
+    }
+}
+
+fn request_error(reason: AbortReason) -> RequestError {
+    match reason {
+        AbortReason::NotLeader { leader } => RequestError::NotLeader { leader },
+        AbortReason::Stopped => RequestError::Stopped,
+        other => RequestError::Failed(other.to_string()),
+    }
+}
+
+impl Drop for Instance {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}

@@ -1,0 +1,40 @@
+//! [`Database::password`]: Database::password
+//! [`Database::key`]: Database::key
+//! [`Database::change_key`]: Database::change_key
+//! [`Postgres::compact_now`]: Postgres::compact_now
+//! [`PostgresOptions`]: PostgresOptions
+//!
+#![doc = include_str!("../README.md")]
+// The rules for checkpoints are those of the journal, which needs Unix.
+#![cfg(unix)]
+
+// Each module imports only those before it.
+mod trouble;
+
+mod options;
+
+mod connection;
+
+mod tables;
+
+mod state;
+
+mod checkpoint;
+
+mod history;
+
+mod setup;
+
+mod courier;
+
+mod driver;
+
+mod instance;
+
+mod log;
+
+mod database;
+
+pub use database::Database;
+pub use log::Postgres;
+pub use options::PostgresOptions;

@@ -1,0 +1,79 @@
+//! The options of an instance.
+
+use std::time::Duration;
+
+use proposer::{CompactionLimit, JournalOptions};
+
+use crate::trouble::{Result, Trouble};
+
+/// The limit of any payload, which is that of a member. It leaves room for the header within the gigabyte that a follower collects.
+pub(crate) const STATE_BYTES_MAX: usize = (1 << 30) - (1 << 20);
+const TIME_MIN: Duration = Duration::from_millis(100);
+const TIME_MAX: Duration = Duration::from_hours(1);
+const NAME_BYTES_MAX: usize = 255;
+
+/// The options of an instance. Change the fields of the default. The instances of a service may have different options.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct PostgresOptions {
+    /// How long this instance may be silent before it counts as gone, and another one takes over. No result depends on it: a lease that is
+    /// too short only causes elections. From 100 ms to an hour. Default: 5 s.
+    pub lease: Duration,
+    /// How long a login, a statement, a linearizable read or a forwarded command may take. A write waits this long for a server that is
+    /// away. A statement carries up to 5 MiB. From 100 ms to an hour. Default: 10 s.
+    pub timeout: Duration,
+    /// Maximum encoded size of a payload in bytes. Default: 1 572 864, maximum: 1023 MiB. A restore may always have that maximum.
+    pub payload_bytes_max: usize,
+    /// The bytes of log after which the leader saves a checkpoint. Default: [`CompactionLimit::Adaptive`], which is the rule of a journal.
+    pub compaction: CompactionLimit,
+    /// What `status` and errors call this instance, in at most 255 bytes. Default: the host's name, which is that of the pod in Kubernetes.
+    pub name: String,
+    /// Accepts a server with `fsync = off`. Set it only if your provider makes commits durable in another way. Default: false.
+    pub is_durable_without_fsync: bool,
+}
+
+impl Default for PostgresOptions {
+    fn default() -> Self {
+        Self {
+            lease: Duration::from_secs(5),
+            timeout: Duration::from_secs(10),
+            payload_bytes_max: JournalOptions::default().payload_bytes_max,
+            compaction: CompactionLimit::Adaptive,
+            name: whoami::hostname().unwrap_or_else(|_| "unnamed".to_owned()),
+            is_durable_without_fsync: false,
+        }
+    }
+}
+
+impl PostgresOptions {
+    pub(crate) fn check(&self) -> Result {
+        for (option, time) in [("lease", self.lease), ("timeout", self.timeout)] {
+            if !(TIME_MIN..=TIME_MAX).contains(&time) {
+                return Err(Trouble::settings(format!(
+                    "the option `{option}` is {time:?}; choose a time from 100 ms to an hour"
+                )));
+            }
+        }
+        if self.payload_bytes_max > STATE_BYTES_MAX {
+            return Err(Trouble::settings(format!(
+                "the option `payload_bytes_max` may be {STATE_BYTES_MAX} at most"
+            )));
+        }
+        if self.name.len() > NAME_BYTES_MAX || self.name.contains('\0') {
+            return Err(Trouble::settings(format!(
+                "the option `name` may have {NAME_BYTES_MAX} bytes at most, and no zero byte"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Returns how long a stop waits for each of its two steps: giving up the term, and leaving the list. If they fail, the lease ends both.
+    pub(crate) fn farewell(&self) -> Duration {
+        (self.lease / 5).min(self.timeout)
+    }
+
+    /// Returns the interval of heartbeats. Four in a row may be lost.
+    pub(crate) fn heartbeat(&self) -> Duration {
+        (self.lease / 5).min(Duration::from_secs(1))
+    }
+}

@@ -1,0 +1,165 @@
+//! The clients, and the rules for what they see.
+//!
+//! Versions order all operations. So the history is linearizable if no operation has a version below one that had ended before it began,
+//! and the last state has each command at the place of its reply.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Mutex, MutexGuard};
+use std::thread;
+use std::time::Duration;
+
+use super::instance::{Reply, Request};
+use super::machine::Machine;
+
+#[derive(Default)]
+pub(super) struct History(Mutex<Seen>);
+
+#[derive(Default)]
+struct Seen {
+    floor: Floor,
+    /// The number and the text of each acknowledged line, by its version.
+    lines: BTreeMap<u64, (u64, String)>,
+    reads: u64,
+    /// The versions that the server has lost.
+    lost: Range<u64>,
+    violations: Vec<String>,
+}
+
+/// What the operations that have ended have seen.
+#[derive(Clone, Copy, Default)]
+struct Floor {
+    version: u64,
+    token: u64,
+    /// Odd from just before a loss until all instances are in the new history. Only then may a read go back.
+    phase: u64,
+}
+
+impl History {
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.0.lock().unwrap()
+    }
+
+    pub(super) fn acknowledged(&self) -> usize {
+        self.seen().lines.len()
+    }
+
+    /// The next epoch begins at least a billion versions after `kept`.
+    pub(super) fn begin_loss(&self, kept: u64) {
+        let mut seen = self.seen();
+        (seen.lost, seen.floor.phase) = (kept + 1..kept + 1_000_000_000, 1);
+    }
+
+    pub(super) fn end_loss(&self) {
+        self.seen().floor.phase = 2;
+    }
+
+    pub(super) fn is_losing(&self) -> bool {
+        self.seen().floor.phase == 1
+    }
+
+    pub(super) fn assert_sound(&self) {
+        let violations = self.seen().violations.clone();
+        assert!(violations.is_empty(), "{violations:#?}");
+    }
+
+    /// Repeats each command on one instance after the other until it succeeds, and reads from the next one in between.
+    pub(super) fn run_client(&self, name: usize, machines: &[Machine], has_ended: &AtomicBool) {
+        let mut machines = machines
+            .iter()
+            .cycle()
+            .skip(name)
+            .take_while(|_| !has_ended.load(SeqCst));
+        let Some(mut machine) = machines.next() else {
+            return;
+        };
+        for count in 0.. {
+            let (text, before) = (format!("{name}-{count}"), self.seen().floor);
+            let reply = loop {
+                let reply = machine.ask(&Request::Append(text.clone()));
+                if reply.is_none() || count % 4 == 3 {
+                    let Some(next) = machines.next() else { return };
+                    machine = next;
+                }
+                match reply {
+                    Some(reply) => break reply,
+                    None => thread::sleep(Duration::from_millis(10)),
+                }
+            };
+            self.seen().add_line(before, text, &reply);
+            let before = self.seen().floor;
+            if let Some(version) = machine.read() {
+                self.seen().add_read(before, version);
+            }
+        }
+    }
+
+    /// Checks the last state, and returns a summary.
+    pub(super) fn check(&self, lines: &[String]) -> String {
+        self.assert_sound();
+        assert_eq!(
+            BTreeSet::from_iter(lines).len(),
+            lines.len(),
+            "a command was applied twice"
+        );
+        let seen = self.seen();
+        for (version, (number, text)) in &seen.lines {
+            let found = lines.get(usize::try_from(*number).unwrap());
+            assert_eq!(
+                found == Some(text),
+                !seen.lost.contains(version),
+                "line {number}, `{text}`, of version {version}"
+            );
+        }
+        let lost = seen.lines.range(seen.lost.clone()).count();
+        assert!(lost > 0 && seen.reads > 0, "the run has shown too little");
+        format!(
+            "{} commands, of which the outdated standby has lost {lost}, and {} reads",
+            seen.lines.len(),
+            seen.reads
+        )
+    }
+}
+
+impl Seen {
+    fn add_line(&mut self, before: Floor, text: String, reply: &Reply) {
+        let &Reply::Appended {
+            number,
+            token,
+            version,
+        } = reply
+        else {
+            panic!("{reply:?}")
+        };
+        if version <= before.version {
+            self.violations.push(format!(
+                "`{text}` has version {version}, after version {}",
+                before.version
+            ));
+        }
+        if token != 0 && token < before.token {
+            self.violations.push(format!(
+                "`{text}` has the token {token}, after the token {}",
+                before.token
+            ));
+        }
+        if let Some((_, other)) = self.lines.insert(version, (number, text)) {
+            self.violations
+                .push(format!("`{other}` shares version {version}"));
+        }
+        (self.floor.version, self.floor.token) =
+            (self.floor.version.max(version), self.floor.token.max(token));
+    }
+
+    fn add_read(&mut self, before: Floor, version: u64) {
+        let is_near_loss = before.phase == 1 || before.phase != self.floor.phase;
+        if version < before.version && !is_near_loss {
+            self.violations.push(format!(
+                "a read has version {version}, after version {}",
+                before.version
+            ));
+        }
+        (self.floor.version, self.reads) = (self.floor.version.max(version), self.reads + 1);
+    }
+}

@@ -1,0 +1,15 @@
+//! Tests with real servers. They are one program, so that generic code is compiled once.
+#![cfg(unix)]
+
+mod checkpoints;
+mod conformance;
+mod faults;
+mod fence;
+mod going_back;
+mod ledger;
+mod logins;
+mod outages;
+mod releases;
+mod service;
+mod setup;
+mod support;

@@ -1,0 +1,174 @@
+//! A database that is away, silent, or waits for its standby.
+
+use std::thread;
+
+use proposer::AbortReason::DatabaseUnavailable;
+use proposer_testing::{Flow, PostgresServer};
+use statehouse::prelude::*;
+
+use crate::ledger::{Ledger, Written, texts, try_write, write};
+use crate::service::get;
+use crate::support::{await_lead, hasty, latest, site, until};
+
+const AWAITS_STANDBY: &str = "wait_event = 'SyncRep'";
+
+fn write_somewhere(stores: &[&Ledger], text: &str) {
+    let is_written = |store: &&Ledger| matches!(try_write(store, text), Written::At(_));
+    until("a write", || stores.iter().any(is_written).then_some(()));
+}
+
+pub(crate) fn set_standbys(server: &PostgresServer, names: &str) {
+    server.sql(&format!(
+        "alter system set synchronous_standby_names = '{names}'"
+    ));
+    server.sql("select pg_reload_conf()");
+}
+
+#[test]
+fn instances_serve_local_reads_during_an_outage_and_recover_by_themselves() {
+    let site = site!(own_server);
+    let database = site.database().options(hasty());
+    let leader = Ledger::new(database.create()).unwrap();
+    let (before, term) = (write(&leader, "a"), await_lead(&leader));
+    let follower = Ledger::new(database.open()).unwrap();
+    let mut follow = follower.follow(Watch::everything());
+    assert!(matches!(follow.recv(), Ok(Followed::Snapshot(_))));
+
+    site.server.crash();
+    until("the end of the lease", || {
+        leader.leading_term().is_none().then_some(())
+    });
+    for store in [&leader, &follower] {
+        assert!(matches!(try_write(store, "lost"), Written::Aborted(_)));
+        let error = store.view_latest().wait().unwrap_err().to_string();
+        assert!(error.contains("the database is unavailable"), "{error}");
+        assert_eq!(
+            (texts(&store.view()), store.failure()),
+            (vec!["a".to_owned()], None)
+        );
+        assert_eq!(
+            (get(store, "/healthz").0, get(store, "/readyz").0),
+            (200, 503)
+        );
+        assert!(
+            store
+                .cluster()
+                .unwrap()
+                .stats()
+                .members
+                .iter()
+                .all(|it| !it.is_leader && !it.is_in_contact)
+        );
+    }
+
+    site.server.resume();
+    write_somewhere(&[&leader, &follower], "b");
+    assert_eq!([latest(&leader), latest(&follower)], [["a", "b"]; 2]);
+    assert!(
+        until("a leader", || leader
+            .leading_term()
+            .or(follower.leading_term()))
+            > term
+    );
+    assert!(
+        leader.view().version().get() > before.get() + 1_000_000_000,
+        "the server may have gone back"
+    );
+    while follow.recv().unwrap().position().version < follower.view().version() {}
+    until("readiness", || {
+        (get(&follower, "/readyz").0 == 200).then_some(())
+    });
+}
+
+#[test]
+fn a_write_into_silence_ends_as_unknown_and_later_ones_are_refused() {
+    let site = site!();
+    let (proxy, database) = site.proxied();
+    let store = Ledger::new(database.options(hasty()).create()).unwrap();
+    proxy.set(Flow::NoAnswers);
+    assert_eq!(try_write(&store, "a"), Written::Unknown);
+    assert!(matches!(
+        try_write(&store, "b"),
+        Written::Aborted(DatabaseUnavailable(_))
+    ));
+    proxy.set(Flow::Open);
+    assert_eq!(latest(&store), ["a"]);
+    write_somewhere(&[&store], "c");
+
+    // A stop does not wait for a read, even with a long timeout.
+    let ((proxy, database), mut options) = (site.proxied(), hasty());
+    options.timeout = std::time::Duration::from_hours(1);
+    let follower = Ledger::new(database.options(options).open()).unwrap();
+    proxy.set(Flow::Silent);
+    let read = follower.view_latest();
+    follower.close();
+    assert!(read.wait().unwrap_err().to_string().contains("stopped"));
+}
+
+#[test]
+fn a_commit_that_waits_for_a_standby_is_neither_shown_nor_multiplied() {
+    let site = site!(own_server);
+    let mut options = hasty();
+    options.lease /= 4;
+    let database = site.database().options(options);
+    let leader = Ledger::new(database.create()).unwrap();
+    set_standbys(&site.server, "absent");
+    let mut written = Vec::new();
+    // The setting takes a moment.
+    let failed = until("a commit that waits", || match try_write(&leader, "a") {
+        Written::At(_) => {
+            written.push("a");
+            None
+        }
+        failed => Some(failed),
+    });
+    assert_eq!(failed, Written::Unknown);
+    let follower = Ledger::new(database.open()).unwrap();
+    let attempts = || {
+        std::fs::read_to_string(site.server.dir().join("server.log"))
+            .unwrap()
+            .matches("lock timeout")
+            .count()
+    };
+    until("several elections", || (attempts() >= 4).then_some(()));
+    assert_eq!(site.connections(AWAITS_STANDBY), 1);
+    assert_eq!(texts(&follower.view()), written);
+
+    set_standbys(&site.server, "");
+    write_somewhere(&[&leader, &follower], "b");
+    written.extend(["a", "b"]);
+    assert_eq!(latest(&follower), written);
+}
+
+#[test]
+fn a_commit_whose_wait_is_cancelled_is_not_acknowledged() {
+    let site = site!(own_server);
+    let store = site.create();
+    set_standbys(&site.server, "absent");
+    let waiting = format!(
+        "from pg_stat_activity where usename = '{}' and {AWAITS_STANDBY}",
+        site.name
+    );
+    thread::scope(|scope| {
+        let (writer, first) = until("a commit that waits", || {
+            let writer = scope.spawn(|| write(&store, "a"));
+            let since = until("its end or its wait", || {
+                Some(site.sql(&format!("select query_start {waiting}")))
+                    .filter(|it| !it.is_empty() || writer.is_finished())
+            });
+            (!since.is_empty()).then_some((writer, since))
+        });
+        site.sql(&format!("select pg_cancel_backend(pid) {waiting}"));
+        let is_repeated = || {
+            site.number(&format!(
+                "select count(*) {waiting} and query_start > '{first}'"
+            )) > 0
+        };
+        until("a repetition", || {
+            (writer.is_finished() || is_repeated()).then_some(())
+        });
+        let is_acknowledged = writer.is_finished();
+        set_standbys(&site.server, "");
+        assert!(!is_acknowledged);
+    });
+}

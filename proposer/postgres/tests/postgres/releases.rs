@@ -1,0 +1,114 @@
+//! A rolling upgrade that raises the format of a table.
+
+use std::sync::Arc;
+
+use proposer::DatabaseProblem::Incompatible;
+use statehouse::prelude::*;
+
+use crate::ledger::{Ledger, write};
+use crate::support::{assert_refused, await_failure, await_lead, hasty, latest, site, until};
+
+mod next {
+    use serde::{Deserialize, Serialize};
+    use statehouse::prelude::*;
+
+    #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+    #[object(format = 2, older(1 = crate::ledger::Line))]
+    pub(super) struct Line {
+        #[key]
+        pub(super) number: u64,
+        pub(super) len: usize,
+        pub(super) meta: Meta,
+    }
+
+    impl From<crate::ledger::Line> for Line {
+        fn from(old: crate::ledger::Line) -> Self {
+            Self {
+                number: old.number,
+                len: old.text.len(),
+                meta: old.meta,
+            }
+        }
+    }
+
+    schema! { pub(super) struct Tables { Line, Receipt } }
+}
+
+type Upgraded = Store<next::Tables>;
+
+fn grow(store: &Upgraded) {
+    store
+        .update(|tx| tx.modify::<next::Line>(&0, |line| line.len += 1))
+        .unwrap();
+}
+
+#[test]
+fn a_new_format_leads_only_after_the_last_old_instance() {
+    let site = site!();
+    let [first, second] = [site.create(), site.open()];
+    write(&first, "abc");
+    let log = Arc::new(site.database().open());
+    let new = Upgraded::new(Arc::clone(&log)).unwrap();
+    assert_eq!(new.view().get::<next::Line>(&0).unwrap().len, 3);
+
+    drop(first);
+    await_lead(&second);
+    write(&second, "old");
+    assert_eq!(
+        second
+            .cluster()
+            .unwrap()
+            .as_instances()
+            .unwrap()
+            .hand_over(),
+        Ok(false)
+    );
+    drop(second);
+    await_lead(&new);
+
+    // Going back works until the table is written, even from the new release's checkpoint.
+    log.compact_now().unwrap();
+    let late = site.open();
+    assert_eq!(latest(&late), ["abc", "old"]);
+    grow(&new);
+    assert!(await_failure(&late).contains("install that release here"));
+    assert_refused(
+        Ledger::new(site.database().open()),
+        Incompatible,
+        "cannot read version 3",
+    );
+    log.compact_now().unwrap();
+    assert_refused(
+        Ledger::new(site.database().open()),
+        Incompatible,
+        "cannot use the checkpoint",
+    );
+    grow(&new);
+}
+
+#[test]
+fn a_new_format_does_not_take_over_while_the_old_release_reconnects() {
+    let site = site!();
+    let (proxy, database) = site.proxied();
+    let old = Ledger::new(database.create()).unwrap();
+    write(&old, "abc");
+    let new = Upgraded::new(site.database().open()).unwrap();
+    proxy.set(proposer_testing::Flow::Refused);
+    proxy.cut();
+    // A crash of the server empties this table.
+    site.sql("truncate statehouse_instance");
+    until("a heartbeat", || {
+        (new.cluster().unwrap().stats().members.len() == 1).then_some(())
+    });
+    for _ in 0..3 {
+        new.view_latest().wait().unwrap();
+    }
+    assert_eq!(new.leading_term(), None);
+
+    // It only waits for a lease.
+    drop(new);
+    grow(&until("an election", {
+        let new = Upgraded::new(site.database().options(hasty()).open()).unwrap();
+        move || new.leading_term().map(|_| new.clone())
+    }));
+}

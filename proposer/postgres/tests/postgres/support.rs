@@ -1,0 +1,221 @@
+//! Servers, schemas and waiting.
+
+use std::fmt::Debug;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::{Child, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use proposer::{DatabaseProblem, StartError};
+use proposer_postgres::{Database, PostgresOptions};
+use proposer_testing::{PostgresServer, Proxy};
+
+use crate::ledger::{Ledger, texts};
+
+pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+pub(crate) const PASSWORD: &str = "open-sesame";
+const SETTINGS: &str = "max_connections = 200\nshared_buffers = 32MB";
+
+/// Returns a [`Site`] on the shared server, or on one of its own. Without a server, it ends the test as skipped.
+macro_rules! site {
+    () => {
+        $crate::support::site!(shared)
+    };
+    ($kind:ident) => {
+        match $crate::support::Site::$kind() {
+            Some(site) => site,
+            None => return,
+        }
+    };
+}
+pub(crate) use site;
+
+/// An empty schema, and a role that owns nothing else. Both have the same name.
+#[derive(Clone)]
+pub(crate) struct Site {
+    pub(crate) server: Arc<PostgresServer>,
+    pub(crate) name: String,
+}
+
+/// No election or timeout happens, however slow the machine is.
+pub(crate) fn calm() -> PostgresOptions {
+    let mut options = PostgresOptions::default();
+    (options.lease, options.timeout) = (PATIENCE, PATIENCE);
+    options
+}
+
+/// For tests that wait for an election or a timeout.
+pub(crate) fn hasty() -> PostgresOptions {
+    let mut options = PostgresOptions::default();
+    (options.lease, options.timeout) = (Duration::from_secs(1), Duration::from_secs(3));
+    options
+}
+
+impl Site {
+    pub(crate) fn shared() -> Option<Self> {
+        static SERVER: Mutex<Option<Arc<PostgresServer>>> = Mutex::new(None);
+        let mut server = SERVER.lock().unwrap();
+        if server.is_none() {
+            *server = Some(Arc::new(PostgresServer::start(SETTINGS)?));
+        }
+        server.clone().map(Self::on)
+    }
+
+    pub(crate) fn own_server() -> Option<Self> {
+        PostgresServer::start(SETTINGS).map(Arc::new).map(Self::on)
+    }
+
+    pub(crate) fn on(server: Arc<PostgresServer>) -> Self {
+        static COUNT: AtomicU32 = AtomicU32::new(0);
+        let name = format!("site{}", COUNT.fetch_add(1, Relaxed));
+        server.sql(&format!(
+            "create role {name} login password '{PASSWORD}'; create schema authorization {name}"
+        ));
+        Self { server, name }
+    }
+
+    /// Returns another site on the same server.
+    pub(crate) fn another(&self) -> Self {
+        Self::on(Arc::clone(&self.server))
+    }
+
+    pub(crate) fn url_at(&self, port: u16) -> String {
+        format!(
+            "postgres://{}:{PASSWORD}@127.0.0.1:{port}/postgres",
+            self.name
+        )
+    }
+
+    pub(crate) fn url(&self) -> String {
+        self.url_at(self.server.port())
+    }
+
+    pub(crate) fn database_at(&self, url: &str) -> Database {
+        Database::new(url, &self.name).unwrap().options(calm())
+    }
+
+    pub(crate) fn database(&self) -> Database {
+        self.database_at(&self.url())
+    }
+
+    /// Returns a proxy, and the database behind it.
+    pub(crate) fn proxied(&self) -> (Proxy, Database) {
+        let proxy = Proxy::new(self.server.port(), Duration::ZERO);
+        let database = self.database_at(&self.url_at(proxy.port()));
+        (proxy, database)
+    }
+
+    #[track_caller]
+    pub(crate) fn create(&self) -> Ledger {
+        Ledger::new(self.database().create()).unwrap()
+    }
+
+    #[track_caller]
+    pub(crate) fn open(&self) -> Ledger {
+        Ledger::new(self.database().open()).unwrap()
+    }
+
+    /// Runs statements in the schema, as the superuser.
+    #[track_caller]
+    pub(crate) fn sql(&self, statements: &str) -> String {
+        self.server
+            .sql(&format!("set search_path = {}; {statements}", self.name))
+    }
+
+    #[track_caller]
+    pub(crate) fn number(&self, query: &str) -> u64 {
+        self.sql(query).parse().unwrap()
+    }
+
+    /// Counts the connections of the role that meet a condition.
+    pub(crate) fn connections(&self, condition: &str) -> u64 {
+        self.number(&format!(
+            "select count(*) from pg_stat_activity where usename = '{}' and {condition}",
+            self.name
+        ))
+    }
+
+    /// Runs statements in a transaction of another client, which stays open.
+    pub(crate) fn begin(&self, statements: &str) -> Transaction {
+        let mut psql = self.server.command("psql");
+        psql.args(["-XqAt", "--set=ON_ERROR_STOP=1"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped());
+        let mut psql = psql.spawn().unwrap();
+        let (input, name) = (psql.stdin.as_mut().unwrap(), &self.name);
+        writeln!(
+            input,
+            "set search_path = {name}; begin; {statements}; select 'begun';"
+        )
+        .unwrap();
+        let mut lines = BufReader::new(psql.stdout.as_mut().unwrap()).lines();
+        assert!(lines.any(|line| line.unwrap() == "begun"));
+        Transaction(psql)
+    }
+}
+
+/// Dropping it commits.
+pub(crate) struct Transaction(Child);
+
+impl Transaction {
+    pub(crate) fn roll_back(mut self) {
+        writeln!(self.0.stdin.as_mut().unwrap(), "rollback; begin;").unwrap();
+    }
+}
+
+impl Drop for Transaction {
+    fn drop(&mut self) {
+        _ = writeln!(self.0.stdin.as_mut().unwrap(), "commit;");
+        _ = self.0.wait();
+    }
+}
+
+#[track_caller]
+pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+    let began = Instant::now();
+    loop {
+        if let Some(result) = attempt() {
+            return result;
+        }
+        assert!(
+            began.elapsed() < PATIENCE,
+            "timeout while waiting for {what}"
+        );
+        thread::sleep(Duration::from_millis(5));
+    }
+}
+
+#[track_caller]
+pub(crate) fn await_lead<S: statehouse::store::Schema>(
+    store: &statehouse::Store<S>,
+) -> proposer::Term {
+    until("the leadership", || store.leading_term())
+}
+
+#[track_caller]
+pub(crate) fn await_failure<S: statehouse::store::Schema>(store: &statehouse::Store<S>) -> String {
+    until("a failure", || store.failure()).to_string()
+}
+
+/// Returns the texts after a linearizable read.
+#[track_caller]
+pub(crate) fn latest(store: &Ledger) -> Vec<String> {
+    texts(&until("a read", || store.view_latest().wait().ok()))
+}
+
+#[track_caller]
+pub(crate) fn assert_refused(
+    result: Result<impl Debug, StartError>,
+    expected: DatabaseProblem,
+    text: &str,
+) {
+    let error = result.unwrap_err();
+    let shown = format!("{error} {error:?}");
+    assert!(shown.contains(text) && !shown.contains(PASSWORD), "{error}");
+    assert!(
+        matches!(error, StartError::Database { problem, .. } if problem == expected),
+        "{error}"
+    );
+}

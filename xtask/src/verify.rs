@@ -105,6 +105,16 @@ pub(crate) enum What {
         #[arg(long, value_name = "N", default_value_t = 50)]
         rounds: u32,
     },
+    /// Kill, freeze and cut off three instances of the log in `PostgreSQL`, and crash and replace their server, while clients send commands
+    /// and read. Needs the programs of `PostgreSQL`, and takes those on the `PATH` first.
+    Postgres {
+        /// The time for all seeds, after their build. One takes about half a minute.
+        #[arg(long, value_name = "N", default_value_t = 20)]
+        minutes: u32,
+        /// The first seed. Default: a random number.
+        #[arg(long, value_name = "S")]
+        seed: Option<u64>,
+    },
     /// Test overlay networks: the allocation of addresses, real Docker Engines, and traffic in an emulated machine.
     Networks(networks::Options),
     /// Test the page and the streams of `store-inspect` in headless Chromium. Needs `npm`, `chromium` and `nginx`.
@@ -146,7 +156,11 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
     let Some(what) = what else {
         return match options.seeds {
             Some(count) => checks::stores()?.run(range(options.seed.unwrap_or(0), count)),
-            None => gate(options.minutes, options.seed.unwrap_or_else(random_seed)),
+            None => gate(
+                checks::all()?,
+                options.minutes,
+                options.seed.unwrap_or_else(random_seed),
+            ),
         };
     };
     // A check that has not run has not passed: see proposer/testing.
@@ -164,6 +178,10 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
         What::Commands { rounds } => {
             checks::commands()?.run(0..u64::from(*rounds))?;
             checks::operator()?.run(0..1)
+        }
+        What::Postgres { minutes, seed } => {
+            let checks = vec![checks::postgres_cases()?, checks::postgres()?];
+            gate(checks, *minutes, seed.unwrap_or_else(random_seed))
         }
         What::Upgrade => upgrade::run(),
         What::Networks(options) => networks::run(options),
@@ -191,13 +209,13 @@ const fn range(first: u64, count: u64) -> Range<u64> {
     first..first.saturating_add(count)
 }
 
-fn gate(minutes: u32, first_seed: u64) -> Result<()> {
+fn gate(checks: Vec<Check>, minutes: u32, first_seed: u64) -> Result<()> {
     ensure!(
         first_seed <= u64::MAX / 2,
         "the seed {first_seed} leaves no room for further seeds; choose one below 2^63"
     );
     let mut rows = Vec::new();
-    for check in checks::all()? {
+    for check in checks {
         println!("building: {}", check.name);
         for command in &check.commands {
             command
@@ -234,7 +252,7 @@ fn run_rows(rows: Vec<Row>, first_seed: u64, budget: Duration, grace: Duration) 
 /// If a check fails.
 pub(crate) fn for_release() -> Result<Vec<&'static str>> {
     let first_seed = random_seed();
-    gate(MINUTES, first_seed)?;
+    gate(checks::all()?, MINUTES, first_seed)?;
     let (mut rows, mut not_run) = (Vec::new(), Vec::new());
     for (name, found) in [
         ("upgrade", Ok(())),

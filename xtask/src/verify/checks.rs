@@ -101,6 +101,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         cluster()?,
         schema_histories()?,
         commands()?,
+        postgres()?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
         cluster_events()?,
         operator()?,
@@ -121,6 +122,8 @@ pub(super) const RELEASE: &str = "--release --package controlapi";
 const SIMULATION: &str = "simulation::";
 /// Part of the name of each test that simulates a power loss.
 const POWER_LOSS: &str = "power_loss";
+/// The module that gives the log in `PostgreSQL` seeded faults.
+const POSTGRES_FAULTS: &str = "faults";
 
 /// Without `--nocapture`, a simulation that ends its stuck process would lose the line with its seed.
 fn tests(build: &str, target: &str, filter: &str) -> Result<CommandLine> {
@@ -186,6 +189,19 @@ pub(super) fn commands() -> Result<Check> {
     Ok(Check::new("commands", Unit::Round, 1, [command]))
 }
 
+pub(super) fn postgres() -> Result<Check> {
+    let command = tests(DEBUG, "--test postgres", &format!("{POSTGRES_FAULTS}::"))?;
+    Ok(Check::new("postgres", Unit::Seed, 2, [command]))
+}
+
+/// Returns the tests that provoke one fault each, such as those of the fence.
+pub(super) fn postgres_cases() -> Result<Check> {
+    let commands =
+        ["fence::", "going_back::"].map(|filter| tests(DEBUG, "--test postgres", filter));
+    let commands: Vec<_> = commands.into_iter().collect::<Result<_>>()?;
+    Ok(Check::new("postgres cases", Unit::Once, 0, commands))
+}
+
 pub(super) fn operator() -> Result<Check> {
     let command = tests(DEBUG, "--test raft", "operator_example:: --include-ignored")?;
     Ok(Check::new("operator", Unit::Once, 0, [command]))
@@ -218,14 +234,14 @@ pub(super) fn sick_machines(build: &str) -> Result<Check> {
     Ok(Check::new("sick machines", Unit::Once, 0, commands))
 }
 
-/// Returns the small simulations and the property tests. The large simulations and the power losses have rows of their own.
+/// Returns the small simulations and the property tests. The large simulations, the power losses and `PostgreSQL` have rows of their own.
 fn other_seeded_tests() -> Result<Check> {
     let programs = whole_programs();
     let mut commands = vec![CommandLine::parse(&format!(
         "cargo test {DEBUG} {programs} -- --skip {SIMULATION} --skip {POWER_LOSS}"
     ))?];
     for (program, module) in seeded::MODULES {
-        if module != POWER_LOSS {
+        if ![POWER_LOSS, POSTGRES_FAULTS].contains(&module) {
             let filter = format!("{module}:: --include-ignored");
             commands.push(tests(DEBUG, &format!("--test {program}"), &filter)?);
         }

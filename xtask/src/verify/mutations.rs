@@ -4,6 +4,7 @@
 //! if seeds fail with its switch on, and pass with no switch on. Each passed step is recorded, so that `--resume` can skip it.
 
 mod bugs;
+mod fence;
 mod flushes;
 
 use std::collections::BTreeMap;
@@ -28,13 +29,14 @@ const SEEDS: [Range<u64>; 8] = [0..1, 1..2, 2..4, 4..8, 8..16, 16..32, 32..64, 6
 const SWITCH: &str = "MUTATION";
 
 /// The bugs to insert, and the simulations that must detect them.
-const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 4] = [
+const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 5] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
         checks::updates("simulation::endings simulation::healthy simulation::stories")
     }),
     (Simulation::Tests, TEST_BUGS, checks::single_tests),
+    (Simulation::Postgres, fence::BUGS, checks::postgres_cases),
 ];
 
 type MakeCheck = fn() -> Result<Check>;
@@ -54,6 +56,8 @@ enum Simulation {
     Updates,
     /// Single tests of streams, watches and new members.
     Tests,
+    /// The fence of the log in `PostgreSQL`.
+    Postgres,
     /// Power losses, without one flush at a time.
     Flushes,
 }

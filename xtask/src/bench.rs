@@ -19,6 +19,7 @@ use crate::workspace::Metadata;
 const CRITERION: &[Program<'static>] = &[
     ("watch-queue", "queue"),
     ("proposer", "commit"),
+    ("proposer-postgres", "commit"),
     ("proposer-raft", "commit"),
     ("store-core", "store"),
     ("store-objects", "objects"),
@@ -70,7 +71,7 @@ pub(crate) enum ComparisonCommand {
     Watch(Clock),
     /// Compare queries, and durable writes of large objects and of many rows, with `SQLite` and `PostgreSQL`.
     Workloads {
-        /// `queries`, `pods`, `orders` or `life`. The default is all four.
+        /// `queries`, `pods`, `orders` or `life`; for the log in `PostgreSQL`, `log`, `log-pods` or `log-vacuum`. Default: all but the last.
         names: Vec<String>,
     },
 }

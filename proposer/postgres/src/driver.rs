@@ -191,7 +191,7 @@ impl Driver<'_> {
             return Ok(());
         }
         let is_asked = || shared.has_news.load(SeqCst) || !lock(&shared.questions).is_empty();
-        if !is_open || is_asked() {
+        if !is_open || is_asked() || lock(&shared.roster).log_trouble.is_some() {
             self.refresh()?;
         }
         if !is_asked() {
@@ -232,6 +232,13 @@ impl Driver<'_> {
         }
         self.pause(POLL);
         Ok(())
+    }
+
+    /// Ends the report of a trouble.
+    fn recover(&self) {
+        if lock(&self.shared.roster).log_trouble.take().is_some() {
+            tracing::info!("{}: the log can be used again", self.shared.target.place());
+        }
     }
 
     fn pause(&self, time: Duration) {

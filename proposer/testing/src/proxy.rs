@@ -15,6 +15,8 @@ pub enum Flow {
     Silent,
     /// It forwards those for the server, and holds back the answers.
     NoAnswers,
+    /// It drops this many bytes from the end of the next piece for the server that contains this text, and then falls silent.
+    Clipping(&'static str, usize),
     /// It closes each new connection at once.
     Refused,
 }
@@ -142,25 +144,35 @@ impl Pipe {
             {}
         });
         thread::spawn(move || {
-            for (due, bytes) in pieces {
+            for (due, mut bytes) in pieces {
                 thread::sleep(due.saturating_duration_since(Instant::now()));
-                if !self.await_flow() || (&*to).write_all(&bytes).is_err() {
+                if !self.await_flow(&mut bytes) || (&*to).write_all(&bytes).is_err() {
                     return;
                 }
             }
-            self.await_flow();
+            self.await_flow(&mut Vec::new());
             _ = to.shutdown(Shutdown::Write);
         });
     }
 
     /// Returns false if the connection was cut.
-    fn await_flow(&self) -> bool {
+    fn await_flow(&self, bytes: &mut Vec<u8>) -> bool {
         let is_held = |flow| flow == Flow::Silent || (flow == Flow::NoAnswers && self.is_answer);
         let state = self.shared.0.lock().unwrap();
         let state = self
             .shared
             .1
             .wait_while(state, |it| it.cuts == self.cuts && is_held(it.flow));
-        state.unwrap().cuts == self.cuts
+        let mut state = state.unwrap();
+        if let Flow::Clipping(marker, len) = state.flow
+            && !self.is_answer
+            && bytes
+                .windows(marker.len())
+                .any(|it| it == marker.as_bytes())
+        {
+            bytes.truncate(bytes.len() - len);
+            state.flow = Flow::Silent;
+        }
+        state.cuts == self.cuts
     }
 }

@@ -4,6 +4,7 @@
 
 mod clients;
 mod life;
+mod log;
 mod orders;
 mod pods;
 mod postgresql;
@@ -46,15 +47,31 @@ const POSTGRESQL_STATUS: &str = "PostgreSQL, status";
 
 /// Runs the named workloads, or all of them.
 pub(crate) fn compare(names: &[&str]) -> Result<()> {
-    let all = ["queries", "pods", "orders", "life"];
+    // The last one takes twenty minutes, so it runs only by its name.
+    let all = [
+        "queries",
+        "pods",
+        "orders",
+        "life",
+        "log",
+        "log-pods",
+        "log-vacuum",
+    ];
     if let Some(name) = names.iter().find(|name| !all.contains(name)) {
         bail!("`{name}` is none of {}", all.join(", "));
     }
     println!("SQLite {}", rusqlite::version());
-    for name in if names.is_empty() { &all } else { names } {
+    for name in if names.is_empty() {
+        &all[..all.len() - 1]
+    } else {
+        names
+    } {
         match *name {
             "queries" => queries::compare()?,
             "life" => life::measure()?,
+            "log" => log::with_server(log::updates::measure)?,
+            "log-pods" => log::with_server(log::pods::measure)?,
+            "log-vacuum" => log::with_server(log::vacuum::measure)?,
             "pods" => compare_writes(
                 name,
                 &[

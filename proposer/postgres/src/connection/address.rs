@@ -4,15 +4,17 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::net::IpAddr;
 
 use percent_encoding::percent_decode_str;
+use tokio::net::lookup_host;
 use tokio_postgres::Config;
-use tokio_postgres::config::TargetSessionAttrs;
+use tokio_postgres::config::{Host::Tcp, TargetSessionAttrs};
 
 use crate::connection::tls::Tls;
 use crate::trouble::{Result, Trouble, with_causes};
 
-const FORM: &str = "write it as postgres://USER:PASSWORD@HOST:PORT/DATABASE, and percent-encode the characters @ / ? & % in each part";
+const FORM: &str = "write it as postgres://USER:PASSWORD@HOST:PORT/DATABASE, and percent-encode the characters @ / ? & = % in each part";
 
 type Settings = BTreeMap<String, String>;
 
@@ -31,6 +33,19 @@ pub(crate) struct Host {
     pub(crate) name: String,
     pub(crate) is_socket: bool,
     pub(crate) config: Config,
+}
+
+impl Host {
+    /// Looks its name up. `None` stands for a socket, or for the address in the URL.
+    pub(crate) async fn addresses(&self) -> Result<Vec<Option<IpAddr>>> {
+        let ([Tcp(name)], []) = (self.config.get_hosts(), self.config.get_hostaddrs()) else {
+            return Ok(vec![None]);
+        };
+        let found = lookup_host((&**name, 0)).await;
+        let found = found
+            .map_err(|error| Trouble::unavailable(format!("cannot look up the host: {error}")))?;
+        Ok(found.map(|it| Some(it.ip())).collect())
+    }
 }
 
 impl Address {
@@ -80,8 +95,12 @@ fn split(url: &str) -> Result<Settings> {
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (servers, database) = rest.split_once('/').unwrap_or((rest, ""));
-    if database.contains('@') {
-        return Err(malformed("an @ follows the host"));
+    // Messages show the hosts and the database, so no part of a password may slip into them.
+    let has_query = login
+        .split_once('?')
+        .is_some_and(|(_, rest)| rest.contains('='));
+    if has_query || rest.contains(['@', '&', '=']) {
+        return Err(malformed("an @, & or = is out of place"));
     }
     let servers = servers
         .split(',')
@@ -194,7 +213,10 @@ mod tests {
     fn an_error_says_what_is_wrong_and_quotes_no_password() {
         for (url, expected) in [
             ("host=a password=secret", "no URL"),
-            ("postgres://u:secret/secret@a/db", "an @ follows"),
+            ("postgres://u:secret/secret@a/db", "out of place"),
+            ("postgres://a?user=me@corp&password=secret", "out of place"),
+            ("postgres://a:1?password=p@secret", "out of place"),
+            ("postgres://a/db&password=secret", "out of place"),
             ("postgres://u:1/?secret@a/db?x=1", "not KEY=VALUE"),
             ("postgres://u:secret", "`port`"),
             ("postgres://u:secret@/db", "no host"),

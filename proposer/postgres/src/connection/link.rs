@@ -7,11 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::AbortHandle;
-use tokio_postgres::error::Severity;
 use tokio_postgres::{AsyncMessage, Client, Row, Socket};
 
 use crate::connection::statement::Statement;
 use crate::trouble::Result;
+
+/// The server's function that waits for a standby. It warns only if that wait is cancelled, and the warning has no code of its own.
+const STANDBY_WAIT: &str = "SyncRepWaitForLSN";
 
 /// The rows of a statement. They arrive only after its commit.
 pub(crate) type Answer = BoxFuture<'static, Result<Vec<Row>>>;
@@ -50,9 +52,7 @@ impl Connection {
                     {
                         (listener.receive)(hint.payload());
                     }
-                    (AsyncMessage::Notice(notice), _)
-                        if notice.parsed_severity() == Some(Severity::Warning) =>
-                    {
+                    (AsyncMessage::Notice(notice), _) if notice.routine() == Some(STANDBY_WAIT) => {
                         warned.store(true, Relaxed);
                     }
                     _ => {}
@@ -87,7 +87,7 @@ impl Connection {
         sql.replace('@', &self.quoted_schema)
     }
 
-    /// Whether the server has sent a warning since the last call.
+    /// Whether the server has warned, since the last call, that its standby may lack a commit.
     pub(crate) fn take_warning(&self) -> bool {
         self.has_warning.swap(false, Relaxed)
     }

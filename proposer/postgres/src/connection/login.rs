@@ -1,9 +1,11 @@
 //! Finds the host that takes writes, logs in, and checks the server's settings.
 
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
+use proposer::DatabaseProblem;
 use tokio::time::timeout;
 use tokio_postgres::config::SslMode;
 
@@ -20,6 +22,9 @@ const SETTINGS: &str = "select current_setting('server_version_num')::int8 as ve
     current_setting('synchronous_commit') <> 'off' as commit_waits, current_setting('fsync') = 'on' as has_fsync,
     current_setting('transaction_isolation') = 'read committed' as is_read_committed";
 
+/// Without it, each statement that is given up while it waits for a lock would leave a process in the server. It cancels no commit.
+const NOTICE_CLOSE: &str = "set client_connection_check_interval = '1s'";
+
 pub(crate) type Password = Arc<dyn Fn() -> io::Result<String> + Send + Sync>;
 
 /// Everything that a connection needs.
@@ -30,8 +35,13 @@ pub(crate) struct Target {
     pub(crate) quoted_schema: String,
     pub(crate) password: Option<Password>,
     pub(crate) options: PostgresOptions,
-    /// The host that has worked last, which is tried first.
-    last_host: Arc<AtomicUsize>,
+    /// The host and the address that have worked last, which are tried first.
+    last_server: Arc<Mutex<(usize, Option<IpAddr>)>>,
+}
+
+async fn within<T>(limit: Duration, work: impl Future<Output = Result<T>>) -> Result<T> {
+    let result = timeout(limit, work).await;
+    result.unwrap_or_else(|_| Err(Trouble::timeout(limit)))
 }
 
 impl Target {
@@ -51,7 +61,7 @@ impl Target {
             quoted_schema: format!("\"{}\"", schema.replace('"', "\"\"")),
             password: None,
             options: PostgresOptions::default(),
-            last_host: Arc::default(),
+            last_server: Arc::default(),
         })
     }
 
@@ -72,33 +82,67 @@ impl Target {
         !self.address.is_pooled
     }
 
-    /// Tries each host once. Each has a deadline of its own, so a silent one does not hide the others.
-    pub(super) async fn log_in(&self, listener: Option<&Listener>) -> Result<Connection> {
-        let (hosts, first) = (&self.address.hosts, self.last_host.load(Relaxed));
-        let mut failures = Vec::new();
-        for at in (first..hosts.len()).chain(0..first) {
-            let limit = hosts[at].config.get_connect_timeout();
-            let limit = limit.copied().unwrap_or(self.options.timeout);
-            // Also if the caller gives up first, the next login begins with another host.
-            self.last_host.store((at + 1) % hosts.len(), Relaxed);
-            let attempt = timeout(limit, self.log_in_at(&hosts[at], listener)).await;
-            match attempt.unwrap_or_else(|_| Err(Trouble::timeout(limit))) {
-                Ok(connection) => {
-                    self.last_host.store(at, Relaxed);
-                    return Ok(connection);
-                }
-                Err(trouble) if hosts.len() == 1 => return Err(trouble),
-                Err(trouble) => failures.push(format!("{}: {trouble}", hosts[at].name)),
-            }
-        }
-        Err(Trouble::unavailable(failures.join("; ")))
+    /// Gives up on a statement after the timeout.
+    pub(crate) async fn in_time<T>(&self, answer: impl Future<Output = Result<T>>) -> Result<T> {
+        within(self.options.timeout, answer).await
     }
 
-    async fn log_in_at(&self, host: &Host, listener: Option<&Listener>) -> Result<Connection> {
+    /// Tries each address of each host once. Each has a deadline of its own, so a silent one does not hide the others.
+    pub(super) async fn log_in(&self, listener: Option<&Listener>) -> Result<Connection> {
+        let (hosts, (first, known)) = (&self.address.hosts, *self.last_server());
+        let mut failures = Vec::new();
+        for at in (first..hosts.len()).chain(0..first) {
+            let (host, config) = (&hosts[at], &hosts[at].config);
+            let limit = config
+                .get_connect_timeout()
+                .copied()
+                .unwrap_or(self.options.timeout);
+            let mut addresses = within(limit, host.addresses())
+                .await
+                .unwrap_or_else(|trouble| {
+                    failures.push((host, trouble));
+                    Vec::new()
+                });
+            addresses.sort_by_key(|address| *address != known);
+            for address in addresses {
+                match within(limit, self.log_in_at(host, address, listener)).await {
+                    Ok(connection) => {
+                        *self.last_server() = (at, address);
+                        return Ok(connection);
+                    }
+                    Err(trouble) => failures.push((host, trouble)),
+                }
+            }
+        }
+        // A server that has answered says more than an address without one.
+        let refusal = failures
+            .iter()
+            .find(|(_, it)| it.problem == DatabaseProblem::Settings);
+        let problem = refusal.map_or(DatabaseProblem::Unavailable, |(_, it)| it.problem);
+        let text = |(host, trouble): &(&Host, Trouble)| match hosts.len() {
+            1 => trouble.to_string(),
+            _ => format!("{}: {trouble}", host.name),
+        };
+        let mut texts: Vec<_> = failures.iter().map(text).collect();
+        texts.dedup();
+        Err(Trouble::new(problem, texts.join("; ")))
+    }
+
+    fn last_server(&self) -> MutexGuard<'_, (usize, Option<IpAddr>)> {
+        self.last_server
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn log_in_at(
+        &self,
+        host: &Host,
+        address: Option<IpAddr>,
+        listener: Option<&Listener>,
+    ) -> Result<Connection> {
         let mut config = host.config.clone();
-        if config.get_connect_timeout().is_none() {
-            // Leaves time for the other addresses of the host.
-            config.connect_timeout(self.options.timeout / 3);
+        if let Some(address) = address {
+            config.hostaddr(address);
         }
         if let Some(source) = self.password.clone() {
             let password = tokio::task::spawn_blocking(move || source()).await;
@@ -114,6 +158,8 @@ impl Target {
                 Ok((client, socket)) => {
                     let connection = Connection::new(client, socket, &self.quoted_schema, listener);
                     self.check_settings(&connection).await?;
+                    // Servers on some systems lack it.
+                    _ = connection.run_script(NOTICE_CLOSE).await;
                     return Ok(connection);
                 }
                 // The attempt with TLS says more.

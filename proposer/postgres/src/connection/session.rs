@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use tokio::time::timeout;
 use tokio_postgres::Row;
 
 use crate::connection::link::{Connection, Listener};
 use crate::connection::login::Target;
 use crate::connection::statement::Statement;
-use crate::trouble::{Result, Trouble};
+use crate::trouble::Result;
 
 pub(crate) struct Session {
     target: Arc<Target>,
@@ -52,14 +51,5 @@ impl Session {
 
     pub(crate) fn close(&mut self) {
         self.open = None;
-    }
-}
-
-impl Target {
-    /// Gives up on a statement after the timeout.
-    pub(crate) async fn in_time<T>(&self, answer: impl Future<Output = Result<T>>) -> Result<T> {
-        let limit = self.options.timeout;
-        let answer = timeout(limit, answer).await;
-        answer.unwrap_or_else(|_| Err(Trouble::timeout(limit)))
     }
 }

@@ -53,7 +53,7 @@ enum Event {
     Appended,
     /// The fence has refused the oldest row.
     Refused,
-    /// The server has warned. It does so if somebody cancels its wait for a standby, and then reports a commit that only it has.
+    /// Somebody has cancelled the wait for a standby. A repetition waits again.
     Warned,
     NewProposals,
 }
@@ -120,10 +120,8 @@ impl Pipeline {
             () = shared.work.notified(), if self.rows.len() < DEPTH => return Ok(Event::NewProposals),
         };
         let is_appended = answer.first().map(|row| row.try_get(0)).transpose()?;
-        // Only once, because a server may warn of each write for other reasons.
-        let may_repeat = self.rows.iter().any(|row| row.attempts == 1);
         Ok(match is_appended {
-            Some(true) if connection.take_warning() && may_repeat => Event::Warned,
+            Some(true) if connection.take_warning() => Event::Warned,
             Some(true) => Event::Appended,
             _ => Event::Refused,
         })
@@ -212,6 +210,7 @@ impl Driver<'_> {
         self.reader = Reader::after(row.cursor);
         *lock(&shared.cursor) = row.cursor;
         lock(&shared.log_stats).record_flush(row.made_at.elapsed());
+        self.recover();
         let ends_entry = !row.group.is_empty();
         self.apply(row.group)?;
         self.answer(row.mark);

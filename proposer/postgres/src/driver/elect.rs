@@ -10,6 +10,7 @@ use crate::checkpoint::Checkpoint;
 use crate::connection::statement;
 use crate::state::intake::{Errand, NO_LEADER};
 use crate::state::lock;
+use crate::state::roster::millis;
 use crate::tables::row::{Head, Reader};
 use crate::tables::sql;
 use crate::trouble::{Result, Trouble};
@@ -53,7 +54,10 @@ impl Driver<'_> {
         self.beat()?;
         let (may_lead, abstention) = {
             let roster = lock(&shared.roster);
-            (roster.may_lead(head.leader == 0), roster.abstention())
+            (
+                roster.may_lead(head.leader == 0 && head.is_in_place),
+                roster.abstention(),
+            )
         };
         if let Some(why) = abstention
             .as_ref()
@@ -84,7 +88,10 @@ impl Driver<'_> {
             least,
             shared.seal().service
         );
-        let Some(won) = self.query(elect)?.pop() else {
+        let won = self
+            .query(elect)
+            .inspect_err(|_| self.end_half_sent_statements());
+        let Some(won) = won?.pop() else {
             shared.tell_news();
             return Ok(());
         };
@@ -114,6 +121,21 @@ impl Driver<'_> {
         self.announce();
         tracing::info!("this instance leads term {term}");
         Ok(())
+    }
+
+    /// A failed election may have waited for the lock of one. If this fails, too, the next election tries again.
+    fn end_half_sent_statements(&mut self) {
+        let target = &self.shared.target;
+        let end = statement!(
+            sql::END_HALF_SENT,
+            target.quoted_schema.clone(),
+            millis(target.options.lease)
+        );
+        if self.query(end).is_ok_and(|ended| !ended.is_empty()) {
+            tracing::warn!(
+                "ended a connection whose statement was cut off, and has held up the election"
+            );
+        }
     }
 
     /// Lets the versions leap over all that a lost history can have used. Nobody can tell whether there is one.

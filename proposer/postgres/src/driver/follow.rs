@@ -27,9 +27,7 @@ impl Driver<'_> {
         shared.has_news.store(false, SeqCst);
         let mark = lock(&shared.questions).mark();
         let head = self.pull()?;
-        if lock(&shared.roster).log_trouble.take().is_some() {
-            tracing::info!("{}: the log can be used again", shared.target.place());
-        }
+        self.recover();
         self.answer(mark);
         if self.term.is_none() {
             self.consider_election(&head)?;

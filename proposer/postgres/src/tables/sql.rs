@@ -41,7 +41,7 @@ macro_rules! leads {
 /// A plan that was made for an empty log must not scan a long one. The schema is a parameter, so that it can be renamed.
 macro_rules! function_settings {
     () => {
-        "set search_path = pg_catalog set enable_seqscan = off set jit = off"
+        "set search_path = pg_catalog set enable_seqscan = off set jit = off set lock_timeout = '2s'"
     };
 }
 
@@ -83,9 +83,11 @@ pub(crate) const CREATE: &str = concat!(
         new_seq int8, new_stamp int8, new_version int8, new_total int8, new_part int8, new_is_last bool, new_data bytea)
     returns bool language plpgsql ",
     function_settings!(),
-    " set lock_timeout = '2s' as $$
+    " as $$
+    declare
+        setting text := set_config('search_path', home, true);
     begin
-        home := set_config('search_path', home, true);
+        setting := set_config('client_min_messages', 'warning', true);
         if current_setting('synchronous_commit') = 'off' or needs_fsync and current_setting('fsync') = 'off' then
             return false;
         end if;
@@ -112,8 +114,9 @@ pub(crate) const CREATE: &str = concat!(
     language plpgsql stable ",
     function_settings!(),
     " as $$
+    declare
+        setting text := set_config('search_path', home, true);
     begin
-        home := set_config('search_path', home, true);
         return query select head.format, head.service, head.term, head.leader, ",
     in_place!(),
     ", pg_is_in_recovery(),
@@ -182,6 +185,14 @@ pub(crate) const ELECT: &str = concat!(
     limit_wait!(),
     " returning term, needs_epoch"
 );
+
+/// The server commits a statement when its last message arrives. If the network fails just before, the statement keeps its lock on the head,
+/// and no timeout of the server applies. A connection that waits for its client is not committing, so ending it cancels no commit.
+pub(crate) const END_HALF_SENT: &str = "select pg_terminate_backend(pid) from pg_stat_activity
+    where usename = session_user and datname = current_database() and state = 'active' and wait_event = 'ClientRead'
+        and backend_xid is not null and query_start < now() - $2 * interval '1 ms'
+        and pid in (select pid from pg_locks
+            where relation = to_regclass($1 || '.statehouse_head') and mode in ('RowShareLock', 'RowExclusiveLock'))";
 
 pub(crate) const EPOCH_BEGUN: &str = concat!(
     "update @.statehouse_head head set needs_epoch = false, ",

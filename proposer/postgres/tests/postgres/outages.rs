@@ -1,6 +1,7 @@
 //! A database that is away, silent, or waits for its standby.
 
 use std::thread;
+use std::time::Duration;
 
 use proposer::AbortReason::DatabaseUnavailable;
 use proposer_testing::{Flow, PostgresServer};
@@ -8,7 +9,7 @@ use statehouse::prelude::*;
 
 use crate::ledger::{Ledger, Written, texts, try_write, write};
 use crate::service::get;
-use crate::support::{await_lead, hasty, latest, site, until};
+use crate::support::{PATIENCE, await_lead, hasty, latest, site, until};
 
 const AWAITS_STANDBY: &str = "wait_event = 'SyncRep'";
 
@@ -97,7 +98,7 @@ fn a_write_into_silence_ends_as_unknown_and_later_ones_are_refused() {
 
     // A stop does not wait for a read, even with a long timeout.
     let ((proxy, database), mut options) = (site.proxied(), hasty());
-    options.timeout = std::time::Duration::from_hours(1);
+    options.timeout = Duration::from_hours(1);
     let follower = Ledger::new(database.options(options).open()).unwrap();
     proxy.set(Flow::Silent);
     let read = follower.view_latest();
@@ -143,6 +144,10 @@ fn a_commit_that_waits_for_a_standby_is_neither_shown_nor_multiplied() {
 #[test]
 fn a_commit_whose_wait_is_cancelled_is_not_acknowledged() {
     let site = site!(own_server);
+    site.sql(&format!(
+        "alter role {} set client_min_messages = error",
+        site.name
+    ));
     let store = site.create();
     set_standbys(&site.server, "absent");
     let waiting = format!(
@@ -150,25 +155,74 @@ fn a_commit_whose_wait_is_cancelled_is_not_acknowledged() {
         site.name
     );
     thread::scope(|scope| {
-        let (writer, first) = until("a commit that waits", || {
+        // Returns when the next wait has begun, or nothing if the write is acknowledged.
+        let next_wait = |writer: &thread::ScopedJoinHandle<'_, _>, last: &str| {
+            let query = format!("select query_start {waiting} and query_start > '{last}'");
+            until("a wait", || {
+                Some(site.sql(&query)).filter(|it| !it.is_empty() || writer.is_finished())
+            })
+        };
+        let (writer, mut since) = until("a commit that waits", || {
             let writer = scope.spawn(|| write(&store, "a"));
-            let since = until("its end or its wait", || {
-                Some(site.sql(&format!("select query_start {waiting}")))
-                    .filter(|it| !it.is_empty() || writer.is_finished())
-            });
+            let since = next_wait(&writer, "epoch");
             (!since.is_empty()).then_some((writer, since))
         });
-        site.sql(&format!("select pg_cancel_backend(pid) {waiting}"));
-        let is_repeated = || {
-            site.number(&format!(
-                "select count(*) {waiting} and query_start > '{first}'"
-            )) > 0
-        };
-        until("a repetition", || {
-            (writer.is_finished() || is_repeated()).then_some(())
-        });
-        let is_acknowledged = writer.is_finished();
+        for _ in 0..3 {
+            site.sql(&format!("select pg_cancel_backend(pid) {waiting}"));
+            since = next_wait(&writer, &since);
+            assert!(!since.is_empty(), "the write was acknowledged");
+        }
         set_standbys(&site.server, "");
-        assert!(!is_acknowledged);
     });
+}
+
+#[test]
+fn a_leader_forgets_the_failure_of_a_read() {
+    let (site, mut options) = (site!(), hasty());
+    options.lease = PATIENCE;
+    let (proxy, database) = site.proxied();
+    let store = Ledger::new(database.options(options).create()).unwrap();
+    let problems = || store.cluster().unwrap().as_instances().unwrap().problems();
+    proxy.set(Flow::Refused);
+    proxy.cut();
+    assert!(store.view_latest().wait().is_err() && !problems().is_empty());
+    proxy.set(Flow::Open);
+    until("the end of the problem", || {
+        problems().is_empty().then_some(())
+    });
+}
+
+#[test]
+fn a_lock_on_the_tables_does_not_pile_up_connections() {
+    let (site, mut options) = (site!(), hasty());
+    options.timeout = Duration::from_millis(500);
+    drop(site.create());
+    let database = site.database().options(options);
+    let store = until("a start", || Ledger::new(database.open()).ok());
+    let lock = site.begin("lock statehouse_instance");
+    let waiting = format!(
+        "select pid from pg_stat_activity where usename = '{}' and wait_event_type = 'Lock' limit 1",
+        site.name
+    );
+    let first = until("a heartbeat that waits", || {
+        Some(site.sql(&waiting)).filter(|it| !it.is_empty())
+    });
+    until("the end of its process", || {
+        (site.connections(&format!("pid = {first}")) == 0).then_some(())
+    });
+    drop(lock);
+    write_somewhere(&[&store], "a");
+}
+
+#[test]
+fn a_statement_without_its_last_bytes_does_not_block_elections() {
+    let site = site!();
+    let (proxy, database) = site.proxied();
+    let old = Ledger::new(database.options(hasty()).create()).unwrap();
+    let new = Ledger::new(site.database().options(hasty()).open()).unwrap();
+    // They are the message that makes the server commit.
+    proxy.set(Flow::Clipping("statehouse_append", 5));
+    assert!(!matches!(try_write(&old, "a"), Written::At(_)));
+    write_somewhere(&[&new], "b");
+    assert_eq!(latest(&new), ["b"]);
 }

@@ -95,8 +95,8 @@ fn a_new_format_does_not_take_over_while_the_old_release_reconnects() {
     let new = Upgraded::new(site.database().open()).unwrap();
     proxy.set(proposer_testing::Flow::Refused);
     proxy.cut();
-    // A crash of the server empties this table.
-    site.sql("truncate statehouse_instance");
+    // A failover empties this table, and an instance that is ahead then deposes the leader.
+    site.sql("truncate statehouse_instance; update statehouse_head set leader = 0");
     until("a heartbeat", || {
         (new.cluster().unwrap().stats().members.len() == 1).then_some(())
     });

@@ -16,7 +16,9 @@ use crate::clock::float;
 use crate::table::{print_columns, print_row};
 use crate::worker::{Worker, median};
 
-const JOURNAL: &str = "journal";
+pub(super) const JOURNAL: &str = "journal";
+/// An instance on the database whose URL is in the file of this name.
+pub(super) const INSTANCE: &str = "instance";
 const MEMBERS: [&str; 3] = ["1", "2", "3"];
 /// What the guide "Memory" allows for 1 GiB and a factor of 1.15.
 const QUOTA_MIB: usize = 190;
@@ -38,7 +40,7 @@ pub(super) fn measure() -> Result<()> {
 }
 
 /// Starts a process with the recommended setting of glibc, and waits for its store.
-fn start(dir: &Path, role: &'static str) -> Result<Worker> {
+pub(super) fn start(dir: &Path, role: &'static str) -> Result<Worker> {
     let mut command = Command::new(env::current_exe()?);
     command.args(["life-worker", role]).current_dir(dir);
     let mut worker = Worker::spawn(command.env("MALLOC_ARENA_MAX", "2"), role)?;

@@ -1,4 +1,4 @@
-//! The process of a journal or of a member, in the directory of its scenario.
+//! The process of a journal, an instance or a member, in the directory of its scenario.
 
 use std::fs::{self, File};
 use std::io::BufReader;
@@ -9,10 +9,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use proposer::{Journal, JournalOptions};
+use proposer_postgres::Database;
 use proposer_raft::{MemberId, Raft};
 use store_core::{AbortReason, Query, Read as _, Store, TransactionError, Version, Watch, WriteTx};
 
-use super::{JOURNAL, MEMBERS, mib};
+use super::{INSTANCE, JOURNAL, MEMBERS, mib};
 use crate::clock::float;
 use crate::transactions::VALID;
 use crate::worker;
@@ -33,6 +34,11 @@ pub(crate) fn serve(role: &str) -> Result<()> {
         let log = Arc::new(Journal::open(role, JournalOptions::default())?);
         let store = Store::new(Arc::clone(&log))?;
         return answer(&store, &|| Ok(log.compact_now().map(drop)?));
+    }
+    if role == INSTANCE {
+        let log = Arc::new(Database::new(&fs::read_to_string(role)?, "pods")?.open());
+        let store = Store::new(Arc::clone(&log))?;
+        return answer(&store, &|| Ok(log.compact_now()?));
     }
     let id = |id: &str| MemberId::new(id.parse().expect(VALID));
     let members = MEMBERS.map(|it| (id(it), format!("127.0.0.1:2642{it}")));

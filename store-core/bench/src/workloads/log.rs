@@ -1,0 +1,100 @@
+//! Measures the log in PostgreSQL. The server listens on a port of the loopback interface, and shares the processors with its clients.
+
+pub(super) mod pods;
+pub(super) mod updates;
+pub(super) mod vacuum;
+
+use std::time::Instant;
+
+use anyhow::Result;
+use postgres::{Client, NoTls};
+use proposer_postgres::Database;
+use proposer_testing::PostgresServer;
+use serde::{Deserialize, Serialize};
+use store_core::{Meta, Object, Store, WriteTx, schema};
+use store_service::{ExecuteError, Receipt, TypedCommand};
+
+const SETTINGS: &str = "shared_buffers = 2GB\nmax_wal_size = 4GB";
+const JOBS: i64 = 100_000;
+
+#[derive(Clone, Debug, Serialize, Deserialize, Object)]
+struct Job {
+    #[key]
+    id: i64,
+    meta: Meta,
+    #[index]
+    worker: String,
+    note: String,
+    runs: i64,
+}
+
+schema! { struct Tables { Job, Receipt } }
+
+#[derive(Serialize, Deserialize)]
+struct Run(i64);
+
+impl TypedCommand for Run {
+    type Schema = Tables;
+    type Reply = ();
+    type Error = String;
+
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<(), ExecuteError<String>> {
+        tx.modify::<Job>(&self.0, |job| job.runs += 1)?;
+        Ok(())
+    }
+}
+
+/// Runs a measurement on a new server, unless the machine lacks its programs.
+pub(super) fn with_server(measure: fn(&PostgresServer) -> Result<()>) -> Result<()> {
+    PostgresServer::start(SETTINGS).map_or(Ok(()), |server| {
+        server.sql("alter role postgres password 'bench'");
+        println!("PostgreSQL {}", server.sql("show server_version"));
+        measure(&server)
+    })
+}
+
+fn url(port: u16) -> String {
+    format!("postgres://postgres:bench@127.0.0.1:{port}/postgres")
+}
+
+fn connect(port: u16) -> Result<Client> {
+    Ok(Client::connect(&url(port), NoTls)?)
+}
+
+/// Starts an instance with default options.
+fn open(port: u16) -> Result<Store<Tables>> {
+    Ok(Store::new(Database::new(&url(port), "jobs")?.open())?)
+}
+
+/// Creates the log, with all jobs.
+fn create(port: u16) -> Result<()> {
+    let store = Store::<Tables>::new(Database::new(&url(port), "jobs")?.create())?;
+    let job = |id| Job {
+        id,
+        meta: Meta::default(),
+        worker: format!("worker-{}", id % 1_000),
+        note: "x".repeat(64),
+        runs: 0,
+    };
+    for first in (0..JOBS).step_by(200) {
+        store.update(|tx| (first..first + 200).try_for_each(|id| tx.create(job(id)).map(drop)))?;
+    }
+    Ok(())
+}
+
+fn any_job() -> i64 {
+    fastrand::i64(0..JOBS)
+}
+
+fn update(store: &Store<Tables>) -> Result<store_core::Version> {
+    let id = any_job();
+    Ok(store
+        .update(|tx| tx.modify::<Job>(&id, |job| job.runs += 1))?
+        .version)
+}
+
+/// Returns the time of some work in milliseconds.
+fn timed<T, E>(work: impl FnOnce() -> Result<T, E>) -> Result<f64, E> {
+    let began = Instant::now();
+    work().map(|_| began.elapsed().as_secs_f64() * 1e3)
+}

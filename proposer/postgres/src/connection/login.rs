@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use tokio_postgres::config::SslMode;
 
 use crate::connection::address::{Address, Host};
-use crate::connection::link::{Connection, Listener};
+use crate::connection::link::{Connection, Listener, MayPrepare};
 use crate::connection::statement::statement;
 use crate::options::PostgresOptions;
 use crate::trouble::{Result, Trouble};
@@ -35,6 +35,7 @@ pub(crate) struct Target {
     pub(crate) quoted_schema: String,
     pub(crate) password: Option<Password>,
     pub(crate) options: PostgresOptions,
+    may_prepare: MayPrepare,
     /// The host and the address that have worked last, which are tried first.
     last_server: Arc<Mutex<(usize, Option<IpAddr>)>>,
 }
@@ -56,6 +57,7 @@ impl Target {
             )));
         }
         Ok(Self {
+            may_prepare: MayPrepare(Arc::new((!address.is_pooled).into())),
             address,
             schema: schema.to_owned(),
             quoted_schema: format!("\"{}\"", schema.replace('"', "\"\"")),
@@ -156,7 +158,13 @@ impl Target {
             let tls = self.address.tls.connector(attempt)?;
             match config.ssl_mode(attempt).connect(tls).await {
                 Ok((client, socket)) => {
-                    let connection = Connection::new(client, socket, &self.quoted_schema, listener);
+                    let connection = Connection::new(
+                        client,
+                        socket,
+                        &self.quoted_schema,
+                        &self.may_prepare,
+                        listener,
+                    );
                     self.check_settings(&connection).await?;
                     // Servers on some systems lack it.
                     _ = connection.run_script(NOTICE_CLOSE).await;

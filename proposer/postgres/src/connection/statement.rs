@@ -1,10 +1,11 @@
 //! A statement with its parameters, which can be sent again and from any thread.
-//!
-//! No statement is prepared under a name: behind a pooler, that name may belong to another client's statement.
 
+use std::error::Error;
+use std::fmt;
 use std::sync::Arc;
 
-use tokio_postgres::types::{ToSql, Type};
+use bytes::BytesMut;
+use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 
 /// Returns a [`Statement`] with these parameters.
 macro_rules! statement {
@@ -31,8 +32,31 @@ impl Statement {
 
     pub(super) fn parameters(&self) -> Vec<(&(dyn ToSql + Sync), Type)> {
         let typed = self.parameters.iter();
-        typed.map(|it| (&*it.0 as _, it.1.clone())).collect()
+        typed.map(|it| (it as _, it.1.clone())).collect()
     }
+}
+
+/// The client logs the parameters of a prepared statement, which must not show the program's objects.
+impl fmt::Debug for Parameter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "<{}>", self.1)
+    }
+}
+
+impl ToSql for Parameter {
+    fn to_sql(
+        &self,
+        of: &Type,
+        out: &mut BytesMut,
+    ) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
+        self.0.to_sql_checked(of, out)
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+
+    to_sql_checked!();
 }
 
 macro_rules! parameters {

@@ -19,7 +19,7 @@ use crate::tables::row::{Cursor, PART_BYTES, Reader, signed};
 use crate::trouble::{Result, Trouble};
 
 /// The rows in flight. With more, a near server gets smaller groups, and a distant one gains little.
-const DEPTH: usize = 2;
+const DEPTH: usize = 3;
 
 struct Unconfirmed {
     cursor: Cursor,
@@ -109,6 +109,7 @@ impl Pipeline {
 
     /// Sends the rows that have no answer on its way, and waits.
     async fn next_event(&mut self, connection: &Connection, shared: &Shared) -> Result<Event> {
+        connection.prepare(&self.rows[0].statement).await?;
         for row in self.rows.iter_mut().skip(self.answers.len()) {
             row.attempts += 1;
             self.answers

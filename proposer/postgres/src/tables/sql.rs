@@ -41,7 +41,7 @@ macro_rules! leads {
 /// A plan that was made for an empty log must not scan a long one. The schema is a parameter, so that it can be renamed.
 macro_rules! function_settings {
     () => {
-        "set search_path = pg_catalog set enable_seqscan = off set jit = off set lock_timeout = '2s'"
+        "set enable_seqscan = off set plan_cache_mode = force_generic_plan set jit = off set lock_timeout = '2s'"
     };
 }
 

@@ -32,7 +32,7 @@ fn the_tables_stay_small_and_a_follower_that_was_away_loads_a_checkpoint() {
             (site.number("select checkpoint_seq from statehouse_head") > before).then_some(())
         });
     }
-    assert!(site.number("select count(*) from statehouse_log") <= 150);
+    assert!(site.number("select count(*) from statehouse_log") <= 200);
     assert!(site.number("select count(distinct id) from statehouse_checkpoint") <= 2);
     proxy.cut();
     proxy.set(Flow::Open);

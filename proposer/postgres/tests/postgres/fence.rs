@@ -95,20 +95,19 @@ fn an_append_whose_answer_is_lost_is_repeated_without_harm() {
     let (proxy, database) = site.proxied();
     let store = Ledger::new(database.create()).unwrap();
     let term = await_lead(&store);
+    write(&store, "first");
     proxy.set(Flow::NoAnswers);
     thread::scope(|scope| {
         let writer = scope.spawn(|| write(&store, "a"));
         until("the commit", || {
-            (site.number("select max(seq) from statehouse_log") == 1).then_some(())
+            (site.number("select max(seq) from statehouse_log") == 2).then_some(())
         });
         proxy.cut();
         proxy.set(Flow::Open);
         writer.join().unwrap();
     });
-    assert_eq!(
-        (latest(&site.open()), store.leading_term()),
-        (vec!["a".to_owned()], Some(term))
-    );
+    assert_eq!(latest(&site.open()), ["first", "a"]);
+    assert_eq!(store.leading_term(), Some(term));
 }
 
 #[test]

@@ -189,3 +189,26 @@ fn the_settings_of_tls_mean_what_they_mean_to_libpq() {
     ]);
     assert_refused(proposer_postgres::Database::new(&(site.url() + "?sslcert=a"), "s"), Settings, "both");
 }
+
+/// The pooler gives each statement the next of its connections.
+#[test]
+fn writes_go_on_behind_a_pooler_that_the_url_does_not_declare() {
+    let site = site!();
+    let Some(pooler) = site.server.pooler(&site.name, PASSWORD) else {
+        return;
+    };
+    let database = site.database_at(&site.url_at(pooler.port));
+    let stores =
+        [database.create(), database.open(), database.open()].map(|log| Ledger::new(log).unwrap());
+    // Each of these reads holds a connection of the pool for a moment.
+    let lock = site.begin("lock statehouse_log");
+    let reads = stores.each_ref().map(Ledger::view_latest);
+    until("a full pool", || {
+        (site.connections("true") == 3).then_some(())
+    });
+    drop((lock, reads));
+    for _ in 0..20 {
+        write(&stores[0], "a");
+    }
+    assert_eq!(latest(&stores[2]).len(), 20);
+}

@@ -86,6 +86,7 @@ fn a_write_into_silence_ends_as_unknown_and_later_ones_are_refused() {
     let site = site!();
     let (proxy, database) = site.proxied();
     let store = Ledger::new(database.options(hasty()).create()).unwrap();
+    write(&store, "first");
     proxy.set(Flow::NoAnswers);
     assert_eq!(try_write(&store, "a"), Written::Unknown);
     assert!(matches!(
@@ -93,7 +94,7 @@ fn a_write_into_silence_ends_as_unknown_and_later_ones_are_refused() {
         Written::Aborted(DatabaseUnavailable(_))
     ));
     proxy.set(Flow::Open);
-    assert_eq!(latest(&store), ["a"]);
+    assert_eq!(latest(&store), ["first", "a"]);
     write_somewhere(&[&store], "c");
 
     // A stop does not wait for a read, even with a long timeout.
@@ -221,8 +222,8 @@ fn a_statement_without_its_last_bytes_does_not_block_elections() {
     let old = Ledger::new(database.options(hasty()).create()).unwrap();
     let new = Ledger::new(site.database().options(hasty()).open()).unwrap();
     // They are the message that makes the server commit.
-    proxy.set(Flow::Clipping("statehouse_append", 5));
-    assert!(!matches!(try_write(&old, "a"), Written::At(_)));
+    proxy.set(Flow::Clipping("half-sent", 5));
+    assert!(!matches!(try_write(&old, "half-sent"), Written::At(_)));
     write_somewhere(&[&new], "b");
     assert_eq!(latest(&new), ["b"]);
 }

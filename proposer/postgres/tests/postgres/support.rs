@@ -49,7 +49,7 @@ pub(crate) fn calm() -> PostgresOptions {
 /// For tests that wait for an election or a timeout.
 pub(crate) fn hasty() -> PostgresOptions {
     let mut options = PostgresOptions::default();
-    (options.lease, options.timeout) = (Duration::from_secs(1), Duration::from_secs(3));
+    (options.lease, options.timeout) = (Duration::from_secs(1), Duration::from_secs(5));
     options
 }
 

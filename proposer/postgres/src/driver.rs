@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use proposer::erased::Replica;
 use proposer::{AbortReason, Key, Peer};
 use tokio::runtime::Runtime;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, timeout, timeout_at};
 use tokio_postgres::Row;
 
 use self::compact::Compactor;
@@ -60,6 +60,7 @@ struct Driver<'a> {
     abstains_until: Instant,
     has_warned_of_abstention: bool,
     last_news: Instant,
+    next_poll: Instant,
     compactor: Compactor,
 }
 
@@ -88,6 +89,7 @@ pub(crate) fn run(
         abstains_until: Instant::now(),
         has_warned_of_abstention: false,
         last_news: Instant::now(),
+        next_poll: Instant::now(),
         compactor: Compactor::new(&shared.target.options),
     };
     let started = guarded(|| driver.start(plan, &mut courier));
@@ -191,17 +193,19 @@ impl Driver<'_> {
             return Ok(());
         }
         let is_asked = || shared.has_news.load(SeqCst) || !lock(&shared.questions).is_empty();
-        if !is_open || is_asked() || lock(&shared.roster).log_trouble.is_some() {
+        // Not at each wakeup, because the next question would wait behind a read that nobody needs.
+        let is_due = match self.term {
+            Some(_) => !is_open,
+            None => self.next_poll <= Instant::now(),
+        };
+        if is_due || is_asked() || lock(&shared.roster).log_trouble.is_some() {
             self.refresh()?;
+            self.next_poll = Instant::now() + shared.poll_pause(self.last_news);
         }
         if !is_asked() {
-            let pause = if self.term.is_some() {
-                POLL
-            } else {
-                shared.poll_pause(self.last_news)
-            };
+            let end = self.term.map_or(self.next_poll, |_| Instant::now() + POLL);
             self.runtime
-                .block_on(async { _ = timeout(pause, shared.work.notified()).await });
+                .block_on(async { _ = timeout_at(end.into(), shared.work.notified()).await });
         }
         Ok(())
     }

@@ -280,7 +280,8 @@ const RESTRICTIONS: &[Restriction] = &[
             "store-cli",
             "statehouse",
         ],
-        in_tests: false,
+        // The tests of a log run the subcommands on it.
+        in_tests: true,
         indirect: false,
         reason: "only binaries and their subcommands have a command line",
     },

@@ -71,7 +71,8 @@ pub(crate) enum ComparisonCommand {
     Watch(Clock),
     /// Compare queries, and durable writes of large objects and of many rows, with `SQLite` and `PostgreSQL`.
     Workloads {
-        /// `queries`, `pods`, `orders` or `life`; for the log in `PostgreSQL`, `log`, `log-pods` or `log-vacuum`. Default: all but the last.
+        /// `queries`, `pods`, `orders` or `life`; for the log in `PostgreSQL`, `log`, `log-pods` or `log-vacuum`. Default: all but the
+        /// last.
         names: Vec<String>,
     },
 }

@@ -37,7 +37,8 @@ impl Database {
         Ok(Self { target, key: None })
     }
 
-    /// Asks `password` before each login, instead of using the one in the URL. Use it for a file that is renewed, or for a provider's token.
+    /// Asks `password` before each login, instead of using the one in the URL. Use it for a file that is renewed, or for a provider's
+    /// token.
     ///
     /// It runs on a thread of the log, and may block. Its error is shown, so it must not contain the password.
     pub fn password(
@@ -48,7 +49,8 @@ impl Database {
         self
     }
 
-    /// Encrypts the log, the checkpoints, the forwarded commands and the store's backups. Tables are encrypted from their creation, or never.
+    /// Encrypts the log, the checkpoints, the forwarded commands and the store's backups. Tables are encrypted from their creation, or
+    /// never.
     pub fn key(mut self, key: Key) -> Self {
         self.key = Some(key);
         self

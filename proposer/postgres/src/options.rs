@@ -67,7 +67,8 @@ impl PostgresOptions {
         Ok(())
     }
 
-    /// Returns how long a stop waits for each of its two steps: giving up the term, and leaving the list. If they fail, the lease ends both.
+    /// Returns how long a stop waits for each of its two steps: giving up the term, and leaving the list. If they fail, the lease ends
+    /// both.
     pub(crate) fn farewell(&self) -> Duration {
         (self.lease / 5).min(self.timeout)
     }

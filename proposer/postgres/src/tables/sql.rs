@@ -186,8 +186,8 @@ pub(crate) const ELECT: &str = concat!(
     " returning term, needs_epoch"
 );
 
-/// The server commits a statement when its last message arrives. If the network fails just before, the statement keeps its lock on the head,
-/// and no timeout of the server applies. A connection that waits for its client is not committing, so ending it cancels no commit.
+/// The server commits a statement when its last message arrives. If the network fails just before, the statement keeps its lock on the
+/// head, and no timeout of the server applies. A connection that waits for its client is not committing, so ending it cancels no commit.
 pub(crate) const END_HALF_SENT: &str = "select pg_terminate_backend(pid) from pg_stat_activity
     where usename = session_user and datname = current_database() and state = 'active' and wait_event = 'ClientRead'
         and backend_xid is not null and query_start < now() - $2 * interval '1 ms'
@@ -251,7 +251,8 @@ pub(crate) const WRITE_PART: &str = concat!(
     " returning 1"
 );
 
-/// The state may be newer than the row `$5`, but not than the row `$6`. If the log lacks that, the state has writes that the server has lost.
+/// The state may be newer than the row `$5`, but not than the row `$6`. If the log lacks that, the state has writes that the server has
+/// lost.
 pub(crate) const PUBLISH: &str = concat!(
     "update @.statehouse_head head
     set checkpoint = saving, saving = null, checkpoint_parts = $3, checkpoint_bytes = $4, checkpoint_seq = $5, checkpoint_at = now(), ",

@@ -43,7 +43,9 @@ impl<S: Schema> Service<S> {
             }
             (request, Some(member)) => member.carry_out(request, stream).map(Answer::Done),
             (request, None) if let Some(instances) = self.store.cluster().and_then(Cluster::as_instances) => match request {
-                Request::HandOver => hand_over(instances.hand_over(), "instance", "no other instance runs that could lead").map(Answer::Done),
+                Request::HandOver => {
+                    hand_over(instances.hand_over(), "instance", "no other instance runs that could lead").map(Answer::Done)
+                }
                 _ => Err("the instances share one log, so nobody adds or removes them; start or stop an instance instead".into()),
             },
             (_, None) if self.store.cluster().is_some() => {

@@ -10,7 +10,7 @@ macro_rules! in_place {
     };
 }
 
-/// Part of each update of the head.
+/// Part of each update that keeps the head in place.
 macro_rules! sign {
     () => {
         "written_by = pg_current_xact_id()::xid"
@@ -209,9 +209,9 @@ pub(crate) const RELEASE: &str = concat!(
     leads!()
 );
 
-/// Fences the leader, and makes the next one begin an epoch, in a term above `$1`.
+/// Fences the leader with a term above `$1`. It does not sign the head, so the next leader begins an epoch.
 pub(crate) const DEPOSE: &str = concat!(
-    "update @.statehouse_head set term = greatest(term, $1) + 1, leader = 0, needs_epoch = true where service = $2 and ",
+    "update @.statehouse_head set term = greatest(term, $1) + 1, leader = 0 where service = $2 and ",
     limit_wait!()
 );
 

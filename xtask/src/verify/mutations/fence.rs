@@ -29,7 +29,7 @@ pub(super) const BUGS: &[Edit] = &[
     in_sql!("a head that was written by others is in place", " and head.written_by = head.xmin" => ""),
     in_sql!("the head of another server is in place", "head.server_start = pg_postmaster_start_time() and " => ""),
     in_sql!("terms do not grow with the time", "greatest(1, micros - elected_at)" => "1"),
-    in_sql!("an instance that is ahead asks for no epoch", ", needs_epoch = true" => ""),
+    in_sql!("an instance that is ahead asks for no epoch", "+ 1, leader = 0" => "+ 1, leader = 0, written_by = pg_current_xact_id()::xid"),
     Edit {
         what: "a new leader does not read the end of the log",
         file: "proposer/postgres/src/driver/elect.rs",

@@ -23,8 +23,7 @@ const MORE_PODS: usize = 55_000;
 pub(in crate::workloads) fn measure(server: &PostgresServer) -> Result<()> {
     let dir = tempfile::tempdir()?;
     let (dir, url) = (dir.path(), url(server.port()));
-    let create =
-        || anyhow::Ok(Store::<StowedPods>::new(Database::new(&url, "pods")?.create())?.close());
+    let create = || Store::<StowedPods>::new(Database::new(&url, "pods")?.create()).map(drop);
     create()?;
     fs::write(dir.join(INSTANCE), &url)?;
 

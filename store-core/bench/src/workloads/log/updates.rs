@@ -70,7 +70,7 @@ pub(in crate::workloads) fn measure(server: &PostgresServer) -> Result<()> {
     print_columns("ms, on a follower", &ports.map(|(network, _)| network));
     for (row, label) in TIMES.iter().enumerate() {
         let of = |rounds: &Vec<[f64; 6]>| median(rounds.iter().map(|round| round[row]).collect());
-        print_row(label, &Vec::from_iter(columns.iter().map(of)));
+        print_row(label, &columns.iter().map(of).collect::<Vec<_>>());
     }
     Ok(())
 }

@@ -28,7 +28,7 @@ use crate::trouble::Result;
 
 /// How often an instance looks for news that no notification has announced.
 pub(crate) const POLL: Duration = Duration::from_millis(100);
-/// The same without notifications, just after the last news.
+/// The shortest pause of an instance without notifications, just after the last news.
 const POLL_MIN: Duration = Duration::from_millis(2);
 
 thread_local! {
@@ -143,7 +143,7 @@ impl Shared {
         self.work.notify_one();
     }
 
-    /// Returns the pause before the next look for news, given when there were some.
+    /// Returns the pause before the next look for news, given the time of the last news.
     pub(crate) fn poll_pause(&self, last_news: Instant) -> Duration {
         if self.target.can_listen() {
             return POLL;

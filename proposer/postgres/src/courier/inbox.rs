@@ -91,9 +91,7 @@ impl Inbox {
         if rows.len() == BATCH_LETTERS || bytes >= BATCH_BYTES {
             return Ok(());
         }
-        let expects_mail = lock(&shared.mailbox).has_calls() || lock(&shared.intake).term().is_ok();
-        let poll = expects_mail.then(|| Instant::now() + shared.poll_pause(self.last_news));
-        let end = poll.unwrap_or(self.next_heartbeat).min(self.next_heartbeat);
+        let end = (Instant::now() + shared.poll_pause(self.last_news)).min(self.next_heartbeat);
         if timeout_at(end.into(), shared.inbox.notified())
             .await
             .is_ok()

@@ -123,7 +123,7 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// A failed election may have waited for the lock of one. If this fails, too, the next election tries again.
+    /// A failed election may have waited for the lock of such a statement. If ending it fails, the next election tries again.
     fn end_half_sent_statements(&mut self) {
         let target = &self.shared.target;
         let end = statement!(

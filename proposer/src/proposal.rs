@@ -277,7 +277,9 @@ pub enum AbortReason {
         /// The quota in bytes.
         quota: u64,
     },
-    /// The log is in a database that cannot be used at the moment. The text says why. The log recovers by itself.
+    /// The log is in a database that cannot be used at the moment. The log recovers by itself.
+    ///
+    /// The text says why. It may name the role and the hosts, so log it, and do not pass it to your clients.
     #[error("the database is unavailable: {0}")]
     DatabaseUnavailable(String),
 }

@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Option<Arc<RaftLog>>) {
     loop {
         let _elapsed = timeout(CHECK_INTERVAL, growth.is_due.notified()).await;
-        let unused = member.states.take_unused();
+        let unused = member.storage.states.take_unused();
         if !unused.is_empty() {
             let _panic = blocking(move || drop(unused)).await;
         }
@@ -38,7 +38,10 @@ pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Opti
             (applied, saved)
         } else {
             // A follower that is receiving an earlier state needs the log after it, or it would have to receive another one.
-            (surplus, saved.min(member.states.oldest_retired().or(saved)))
+            (
+                surplus,
+                saved.min(member.storage.states.oldest_retired().or(saved)),
+            )
         };
         let trigger = member.raft.trigger();
         let entries_kept = member.shared.options.entries_kept;
@@ -54,7 +57,7 @@ pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Opti
         }
         let needs_save = purge.is_none() && saved < surplus && surplus <= applied;
         // The member could not start with this file. But stopping it would give up the intact state in memory, which may be the only one.
-        let damage = member.states.take_damage().inspect(|damage| {
+        let damage = member.storage.states.take_damage().inspect(|damage| {
             tracing::error!("saving the state again, but this disk is not reliable: {damage}");
         });
         if (needs_save || damage.is_some() || growth.is_save_due())

@@ -45,7 +45,7 @@ pub(crate) fn read_backup(
 ) -> Result<Option<SavedState>, StartError> {
     let (path, shared) = (|| storage.name.clone(), &driver.shared);
     let io = |error| io_failed(path().as_ref(), error);
-    if !storage.is_empty() || storage.states.newest().is_some() {
+    if storage.has_data() {
         let file = backup.path.display();
         tracing::warn!(
             "the backup {file} is not restored, because {} already belongs to a cluster",
@@ -98,17 +98,12 @@ pub(crate) async fn initialize(
 }
 
 /// Tries to found the cluster until this member has a log.
-pub(crate) async fn found(
-    member: Arc<Member>,
-    storage: Storage,
-    first_state: Option<SavedState>,
-    takes_over: bool,
-) {
+pub(crate) async fn found(member: Arc<Member>, first_state: Option<SavedState>, takes_over: bool) {
     let list = member.shared.first_members.get();
     let Some(list) = list.filter(|list| list.keys().next() == Some(&member.shared.id)) else {
         return;
     };
-    let shared = &member.shared;
+    let (shared, storage) = (&member.shared, &member.storage);
     let origin = match shared.backup.get() {
         Some(backup) => Origin::Backup(*backup),
         None if shared.forbids_empty.load(Ordering::Relaxed) => return,
@@ -117,7 +112,7 @@ pub(crate) async fn found(
     let mut links = links_to_others(&member.dialer, list);
     while storage.is_empty() {
         let founded = async {
-            agree(shared.id, &storage, list, origin, &mut links).await?;
+            agree(shared.id, storage, list, origin, &mut links).await?;
             initialize(&member, list.clone(), first_state.clone()).await
         };
         let Err(error) = founded.await else {

@@ -144,6 +144,15 @@ impl<T: Payload> RaftBuilder<T> {
         self
     }
 
+    /// Like [`open`](Self::open), but only [`Raft::init`] bootstraps a cluster.
+    #[doc(hidden)]
+    pub fn open_for_init(self) -> Result<Raft<T>, StartError> {
+        self.settings.refuse_backup()?;
+        let raft = self.forbid_empty_bootstrap().open()?;
+        raft.shared.awaits_init.store(true, Ordering::Relaxed);
+        Ok(raft)
+    }
+
     /// Returns a member that bootstraps a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
     ///
     /// The cluster is bootstrapped once **all** listed members run with empty storage. After that, the log alone defines the members, so

@@ -64,7 +64,8 @@ impl<T: Payload> Cluster for Raft<T> {
 
     fn check_room(&self, entry_bytes: usize, state_bytes: u64) -> Result<(), AbortReason> {
         // A follower refuses the restore anyway, and names the leader.
-        let states = Self::leading_term(self).and(self.ask(|member| Arc::clone(&member.states)));
+        let states =
+            Self::leading_term(self).and(self.ask(|member| Arc::clone(&member.storage.states)));
         if states.is_none_or(|states| states.has_room(entry_bytes as u64, state_bytes)) {
             return Ok(());
         }

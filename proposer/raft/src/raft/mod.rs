@@ -3,6 +3,7 @@
 pub(crate) mod builder;
 pub(crate) mod cluster;
 mod deprecated;
+mod init;
 
 use std::future::Future;
 use std::marker::PhantomData;
@@ -286,7 +287,7 @@ impl<T: Payload> Raft<T> {
     pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
         self.process.check().map_err(io::Error::other)?;
         let _change = lock(&self.key_change);
-        self.ask(|member| Arc::clone(&member.states))
+        self.ask(|member| Arc::clone(&member.storage.states))
             .ok_or_else(|| {
                 io::Error::new(io::ErrorKind::NotConnected, "the member is not running")
             })?

@@ -67,6 +67,8 @@ pub(crate) struct MemberState {
     pub(crate) backup: OnceLock<LogPosition>,
     /// Whether this member takes part in founding a cluster only if that begins with data.
     pub(crate) forbids_empty: AtomicBool,
+    /// Whether this member founds a cluster only when an operator [asks for that](crate::member::init).
+    pub(crate) awaits_init: AtomicBool,
     /// Why the last attempt to found the cluster has failed.
     pub(crate) not_founded: Mutex<Option<String>>,
     pub(crate) elections: Mutex<Elections>,
@@ -152,6 +154,7 @@ impl MemberState {
             first_members: OnceLock::new(),
             backup: OnceLock::new(),
             forbids_empty: AtomicBool::new(false),
+            awaits_init: AtomicBool::new(false),
             not_founded: Mutex::default(),
             elections: Mutex::default(),
             confirm,
@@ -312,7 +315,11 @@ impl MemberState {
 
     /// Returns the error for a member without a cluster, with the reason why none is founded if it knows one.
     pub(crate) fn without_cluster(&self) -> String {
-        let what = if self.forbids_empty.load(Ordering::Relaxed) {
+        let what = if self.awaits_init.load(Ordering::Relaxed) {
+            "this member belongs to no cluster yet. If it had data, check that its volume is mounted, and that the path is right. If it is \
+             new, run `member add`, or `member replace` if it succeeds a lost member. If all members have lost their data, run \
+             `init --from BACKUP`, which gives up all later writes. Only if the cluster has never existed, run `init`"
+        } else if self.forbids_empty.load(Ordering::Relaxed) {
             "this member belongs to no cluster yet, and may not bootstrap an empty one. If it had data, check that its volume is mounted, and \
              that the path is right. If it is new, let the leader add it, or let it replace the member whose volume is lost. If all members \
              have lost their data, start them from a backup, which gives up all later writes. Only if the cluster has never existed, allow an \

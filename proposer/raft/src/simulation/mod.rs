@@ -154,6 +154,12 @@ fn founding_from_a_backup_survives_power_failures() {
 }
 
 #[test]
+fn inits_found_one_cluster_despite_power_failures() {
+    let command = "cargo test --workspace --lib simulation::inits";
+    for_each_seed(command, SEEDS, |seed| run(seed, World::init_repeatedly));
+}
+
+#[test]
 fn a_one_time_setting_acts_only_once() {
     let command = "cargo test --workspace --lib simulation::a_one_time";
     for_each_seed(command, 2, |seed| {

@@ -124,6 +124,8 @@ pub(super) struct Node {
     pub(super) listed: Vec<MemberId>,
     /// Whether each start names member 1 in `take_over_from`.
     pub(super) takes_over: bool,
+    /// The number of members with which it waits for an `init`, if it does.
+    pub(super) awaits_init: Option<usize>,
     /// Whether each start has another election timeout.
     pub(super) has_any_timeout: bool,
     /// Whether the member starts with a table that the others do not know.
@@ -203,6 +205,7 @@ impl Node {
             force: None,
             listed: Vec::new(),
             takes_over: false,
+            awaits_init: None,
             has_any_timeout: false,
             has_later_release: false,
             leaders: leaders.clone(),
@@ -266,6 +269,9 @@ impl Node {
         let listed = self.listed.iter().map(|id| (*id, format!("node-{id}")));
         let listed: Vec<_> = listed.collect();
         match &self.backup {
+            None if let Some(count) = self.awaits_init => {
+                member.members(&first[..count]).open_for_init()
+            }
             None if !listed.is_empty() => member.members(&listed).join(),
             Some(backup) => member.members(&first).backup(backup).open(),
             None if self.id.get() == 1 => member.bootstrap(),

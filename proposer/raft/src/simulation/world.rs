@@ -2,6 +2,7 @@
 
 mod forcing;
 mod founding;
+mod inits;
 mod late_answers;
 mod late_commands;
 mod leadership;

@@ -146,6 +146,11 @@ impl Storage {
         self.log.last().is_none()
     }
 
+    /// Whether it has a log, or the saved state with which one is about to begin.
+    pub(crate) fn has_data(&self) -> bool {
+        !self.is_empty() || self.states.newest().is_some()
+    }
+
     /// Like [`Raft::cluster_id`](crate::Raft::cluster_id), but needs no member.
     #[doc(hidden)]
     #[must_use]

@@ -118,7 +118,7 @@ pub(super) async fn add_piece(states: &Arc<SavedStates>, content: &[u8]) -> io::
 /// Installs the saved state that has arrived. Tells the other end regularly that it takes longer.
 pub(super) async fn install(member: &Member, vote: &[u8], channel: &mut Channel) -> io::Result<()> {
     let vote = Decoder(vote).vote()?;
-    let (raft, states) = (member.raft.clone(), Arc::clone(&member.states));
+    let (raft, states) = (member.raft.clone(), Arc::clone(&member.storage.states));
     let is_of_leader = member.metrics().vote == vote;
     let install = async move {
         let snapshot = blocking(move || states.take_arrived()).await??;

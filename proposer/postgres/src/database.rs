@@ -49,6 +49,13 @@ impl Database {
         self
     }
 
+    /// Whether the URL contains a password.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_password_in_url(&self) -> bool {
+        self.target.has_password_in_url()
+    }
+
     /// Encrypts the log, the checkpoints, the forwarded commands and the store's backups. Tables are encrypted from their creation, or
     /// never.
     pub fn key(mut self, key: Key) -> Self {

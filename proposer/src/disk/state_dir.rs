@@ -166,12 +166,19 @@ pub fn has_log(dir: &Path) -> bool {
 /// The file that notes the end of the log.
 pub(super) const LOG_END: &str = "log-end";
 
-/// Fails unless a directory has a log, the note of its end, or a saved state. Reads none of them.
-pub(crate) fn expect_journal(dir: &Path) -> Result<(), StartError> {
+/// Whether a directory has a log, the note of its end, or a saved state. Reads none of them.
+///
+/// # Errors
+/// If the directory exists, but cannot be listed.
+pub fn has_data(dir: &Path) -> Result<bool, StartError> {
     let states = if_found(saved::list(dir)).map_err(failed(dir))?;
-    // Opening a member's directory fails with a better error.
     let had_log = has_log(dir) || has_log(&dir.join("log")) || dir.join(LOG_END).exists();
-    if had_log || states.is_some_and(|it| !it.is_empty()) {
+    Ok(had_log || states.is_some_and(|it| !it.is_empty()))
+}
+
+/// Fails unless a directory has data. That of a member passes, because opening it fails with a better error.
+pub(crate) fn expect_journal(dir: &Path) -> Result<(), StartError> {
+    if has_data(dir)? {
         return Ok(());
     }
     Err(StartError::Incomplete {

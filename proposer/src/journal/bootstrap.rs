@@ -1,7 +1,8 @@
 //! Makes a backup, or what is left of a damaged journal, the first saved state of a new journal. The rename of that state is the one step
 //! that counts: after a crash before it, the directory is still empty.
 
-use std::path::Path;
+use std::io::{BufReader, Read};
+use std::path::{Path, PathBuf};
 
 use crate::disk::files::failed;
 use crate::disk::state_dir::{StateDir, expect_journal};
@@ -12,10 +13,18 @@ use crate::journal::JournalStats;
 use crate::journal::salvage::salvage;
 use crate::{Applied, LogPosition, ProposalId, StartError, Version, backup};
 
+/// The data with which a new journal begins.
+pub(super) enum Source {
+    /// A backup, or the directory of another journal.
+    Path(PathBuf),
+    /// A backup, with its name for errors.
+    Stream(String, Box<dyn Read + Send>),
+}
+
 /// Returns statistics that say what was salvaged.
 pub(super) fn bootstrap(
     state_dir: &StateDir,
-    source: &Path,
+    source: &mut Source,
     replica: &Replica,
     decode: Decode,
 ) -> Result<JournalStats, StartError> {
@@ -29,10 +38,19 @@ pub(super) fn bootstrap(
                    later writes, choose an empty directory".to_owned(),
         });
     }
-    if source.is_dir() {
-        return from_journal(vault, source, replica, decode);
-    }
-    let state = backup::first_state(source, vault.key().as_ref(), replica)?;
+    let key = vault.key();
+    let state = match source {
+        Source::Path(dir) if dir.is_dir() => return from_journal(vault, dir, replica, decode),
+        Source::Path(file) => backup::first_state(file, key.as_ref(), replica)?,
+        Source::Stream(name, from) => {
+            let read = backup::read(&mut BufReader::new(from), key.as_ref(), |saved| {
+                replica.read_backup(saved)
+            });
+            let path = name.clone();
+            read.map_err(|source| StartError::Restore { path, source })?
+                .0
+        }
+    };
     vault.begin()?;
     // The name only orders the saved states, and all later ones have greater versions than the backup.
     saved::write(vault, |out| state.save(out).map(|()| state.origin())).map_err(failed(dir))?;

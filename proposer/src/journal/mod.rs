@@ -12,7 +12,6 @@ mod unapplied;
 mod writer;
 
 use std::panic::resume_unwind;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
@@ -33,7 +32,7 @@ use crate::disk::state_dir::StateDir;
 use crate::disk::vault::Vault;
 use crate::encryption::key::Key;
 use crate::erased::{AnyPayload, Decode, Proposal, Rejected, Replica};
-use crate::journal::bootstrap::bootstrap;
+use crate::journal::bootstrap::{Source, bootstrap};
 use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
@@ -57,7 +56,7 @@ struct AnyJournal {
     writer: Arc<SharedWriter>,
     thread: Mutex<Option<Arc<Joinable>>>,
     /// The backup with which the journal begins.
-    backup: Option<PathBuf>,
+    backup: Option<Mutex<Source>>,
     /// Set by the start, which opens the log and creates the threads.
     process: OnceLock<Process>,
 }
@@ -248,8 +247,15 @@ impl AnyJournal {
         if !matches!(*lock(&shared.intake), Intake::New) {
             return Err(StartError::Started);
         }
-        let bootstrap = |source| bootstrap(&shared.state_dir, source, &*replica, shared.decode);
-        let bootstrapped = self.backup.as_deref().map(bootstrap).transpose()?;
+        let bootstrap = |source| {
+            bootstrap(
+                &shared.state_dir,
+                &mut lock(source),
+                &*replica,
+                shared.decode,
+            )
+        };
+        let bootstrapped = self.backup.as_ref().map(bootstrap).transpose()?;
         let options = &shared.options;
         let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode, None)?;
         *lock(&shared.stats) = JournalStats {

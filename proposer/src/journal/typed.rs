@@ -11,6 +11,7 @@ use crate::disk::state_dir::expect_journal;
 use crate::disk::vault::Vault;
 use crate::encryption::key::Key;
 use crate::erased::{self, PayloadType};
+use crate::journal::bootstrap::Source;
 use crate::journal::writer::caller;
 use crate::journal::{AnyJournal, JournalOptions, JournalStats};
 use crate::process::Process;
@@ -108,7 +109,15 @@ impl<T: Payload> Journal<T> {
     /// needed. [`JournalStats::salvaged`] and [`JournalStats::lost`] have the result.
     #[must_use]
     pub fn bootstrap_from(mut self, backup: impl AsRef<Path>) -> Self {
-        self.0.backup = Some(backup.as_ref().to_owned());
+        self.0.backup = Some(Source::Path(backup.as_ref().to_owned()).into());
+        self
+    }
+
+    /// Like [`bootstrap_from`](Self::bootstrap_from), for a backup that errors call `name`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bootstrap_from_stream(mut self, name: String, backup: Box<dyn io::Read + Send>) -> Self {
+        self.0.backup = Some(Source::Stream(name, backup).into());
         self
     }
 

@@ -53,7 +53,7 @@ pub use crate::disk::file_error::{FileResult, Operation, is_out_of_descriptors, 
 pub use crate::disk::files::{failed, io_failed, paths_in};
 pub use crate::disk::flush::{OpenDir, flush_dir, flush_file, is_refusal};
 pub use crate::disk::mode::Mode;
-pub use crate::disk::state_dir::has_log;
+pub use crate::disk::state_dir::{has_data, has_log};
 pub use crate::disk::stored_file::{NewFile, StoredFile};
 pub use crate::disk::vault::Vault;
 pub use crate::encryption::key::Key;

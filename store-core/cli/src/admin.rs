@@ -7,6 +7,7 @@
 //! | both | `message` | the request and the answers |
 //! | the service | `socket` | listens, and gives each connection a thread |
 //! | the service | `service`, `restorer` | calls the store or the member |
+//! | both | `init` | asks a waiting member to found its cluster |
 //! | both | `status` | what `status` reports, and its text |
 
 mod status;
@@ -17,6 +18,8 @@ mod client;
 mod restorer;
 
 mod command;
+#[cfg(feature = "raft")]
+pub(crate) mod init;
 mod restore_command;
 mod service;
 

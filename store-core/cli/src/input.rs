@@ -1,14 +1,14 @@
 //! The files that the commands read. The name `-` stands for standard input.
 
 use std::fs::File;
-use std::io::{self, IsTerminal as _, Read};
+use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read};
 use std::path::Path;
 use std::process;
 use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::Result;
-use crate::terminal::report;
+use crate::terminal::{exit_with, report};
 
 /// The rest of an input is discarded up to this size, unless it pauses for this long.
 const REST_BYTES_MAX: u64 = 2 << 30;
@@ -18,12 +18,42 @@ pub(crate) fn is_stdin(path: &Path) -> bool {
     path.as_os_str() == "-"
 }
 
-pub(crate) fn open(path: &Path) -> io::Result<Box<dyn Read>> {
+pub(crate) fn is_dir(path: &Path) -> bool {
+    !is_stdin(path) && path.is_dir()
+}
+
+pub(crate) fn open(path: &Path) -> io::Result<Box<dyn Read + Send>> {
     Ok(if is_stdin(path) {
         Box::new(io::stdin())
     } else {
         Box::new(File::open(path)?)
     })
+}
+
+/// Opens a backup, and waits for its first bytes.
+pub(crate) fn open_backup(path: &Path) -> Result<Box<dyn Read + Send>> {
+    let unreadable = |error| unreadable(path, &error);
+    let mut backup = BufReader::new(open(path).map_err(unreadable)?);
+    if backup.fill_buf().map_err(unreadable)?.is_empty() {
+        let name = name(path);
+        return Err(format!(
+            "{name} is empty; to pass a backup to `kubectl exec` or `docker exec`, add `-i`"
+        )
+        .into());
+    }
+    Ok(Box::new(backup))
+}
+
+pub(crate) fn unreadable(path: &Path, error: &io::Error) -> String {
+    format!("cannot read {}: {error}", name(path))
+}
+
+/// Ends the process if a backup would come from a terminal.
+pub(crate) fn exit_if_terminal(backup: &Path) {
+    if is_stdin(backup) && io::stdin().is_terminal() {
+        let what = "a terminal would damage the backup; redirect the input, and give `kubectl exec` or `docker exec` no `-t`";
+        exit_with(Err(what.into()));
+    }
 }
 
 /// Returns what errors call a file.

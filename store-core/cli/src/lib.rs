@@ -14,6 +14,10 @@
 #[cfg(feature = "raft")]
 mod member_settings;
 mod service_command;
+mod store_command;
+
+mod init_command;
+mod settings;
 
 mod admin;
 mod command;
@@ -22,6 +26,7 @@ mod check;
 mod export;
 mod import;
 
+mod creation;
 mod fields;
 mod format;
 mod input;
@@ -35,9 +40,12 @@ mod values;
 
 pub use admin::{AdminCommand, AdminServer, AdminSocket, MemberCommand, RestoreCommand};
 pub use command::DataCommand;
+pub use init_command::InitCommand;
 #[cfg(feature = "raft")]
 pub use member_settings::MemberSettings;
 pub use service_command::ServiceCommand;
+pub use settings::{OpenStore, StoreSettings};
+pub use store_command::StoreCommand;
 
 /// An error is a text for the operator.
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;

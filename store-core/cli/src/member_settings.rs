@@ -5,15 +5,20 @@ use std::sync::Arc;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use proposer_raft::{ClusterId, IdentityFiles, MemberId, Raft, RaftBuilder};
+use proposer_raft::{MemberId, RaftBuilder};
 use store_core::{Changes, Schema, Store};
 
 use crate::Result;
 use crate::admin::{AdminServer, AdminSocket};
+use crate::settings::SOCKET;
+use crate::settings::member::{self, Member};
+use crate::settings::values::{given, member, variable};
 
 /// The [flags and variables](crate#the-settings-of-a-member) of a member. Mount them with `#[command(flatten)]`. Needs the feature `raft`.
 ///
 /// No flag is required until you call [`builder`](Self::builder), so subcommands work without them.
+///
+/// In a new program, prefer [`StoreSettings`](crate::StoreSettings). It has no setting that can begin an empty or an old history.
 #[derive(Clone, Debug, Args)]
 #[command(about = None, long_about = None)]
 pub struct MemberSettings {
@@ -24,16 +29,16 @@ pub struct MemberSettings {
     #[arg(long, env = variable("ADDRESS"))]
     address: Option<String>,
     /// Where to listen for the other members
-    #[arg(long, env = variable("LISTEN_MEMBERS"), default_value = "0.0.0.0:7100")]
+    #[arg(long, env = variable("LISTEN_MEMBERS"), default_value = member::LISTEN)]
     listen_members: String,
     /// The directory for the log, and for the socket of the subcommands
-    #[arg(long, env = variable("DATA_DIR"), default_value = "/data", global = true)]
+    #[arg(long, env = variable("DATA_DIR"), default_value = member::DATA_DIR, global = true)]
     data_dir: PathBuf,
     /// The directory with `tls.crt`, `tls.key` and `ca.crt`
-    #[arg(long, env = variable("TLS_DIR"), default_value = "/tls")]
+    #[arg(long, env = variable("TLS_DIR"), default_value = member::TLS_DIR)]
     tls_dir: PathBuf,
     /// A DNS name that only the certificates of the members contain
-    #[arg(long, env = variable("TLS_NAME"), default_value = "member")]
+    #[arg(long, env = variable("TLS_NAME"), default_value = member::TLS_NAME)]
     tls_name: String,
     /// The quota for the encoded state, in MiB
     #[arg(long, env = variable("QUOTA_MIB"), default_value_t = 48)]
@@ -59,18 +64,16 @@ impl MemberSettings {
     pub fn builder<S: Schema>(&self) -> Result<RaftBuilder<Changes<S>>> {
         let first = self.members.iter().min();
         let (first_id, first) = first.ok_or("no members are listed; set `--members` or MEMBERS")?;
-        let address = given(self.address.as_deref());
-        let address = address.ok_or("this member has no address; set `--address` or ADDRESS")?;
-        let mut builder = Raft::builder_at(address)
-            .members(&self.members)
-            .dir(&self.data_dir)
-            .listen(&self.listen_members)
-            .identity_files(IdentityFiles {
-                certificate: self.tls_dir.join("tls.crt"),
-                key: self.tls_dir.join("tls.key"),
-                authority: self.tls_dir.join("ca.crt"),
-                name: self.tls_name.clone(),
-            });
+        let member = Member {
+            list: &self.members,
+            address: self.address.as_deref(),
+            listen: &self.listen_members,
+            dir: &self.data_dir,
+            tls_dir: &self.tls_dir,
+            tls_name: &self.tls_name,
+            force: self.force.as_deref(),
+        };
+        let (mut builder, is_first) = (member.builder()?, member.address == Some(first));
         if self.create {
             tracing::warn!(
                 "`--create` or CREATE is set; remove it once the cluster is ready. With it, members that all start without their data \
@@ -79,18 +82,14 @@ impl MemberSettings {
         } else {
             builder = builder.forbid_empty_bootstrap();
         }
-        if let Some(text) = given(self.force.as_deref()) {
-            let (survivor, ended) = force(text).map_err(|error| format!("FORCE: {error}"))?;
-            builder = builder.force_new_cluster_from(survivor, ended);
-        }
         if let Some(file) = given(self.from_backup.as_deref()) {
             // All members may have the same settings, although only the first has the file. A copy at another member is compared.
-            builder = if first == address || Path::new(file).is_file() {
+            builder = if is_first || Path::new(file).is_file() {
                 builder.backup(file)
             } else {
                 builder.forbid_empty_bootstrap()
             };
-            if first != address {
+            if !is_first {
                 tracing::warn!(
                     "only member {first_id} can bootstrap the cluster from the backup {file}, so that member needs the file and the \
                      setting. This member agrees to no empty cluster. Remove `--from-backup` or FROM_BACKUP once the cluster is ready"
@@ -123,7 +122,7 @@ impl MemberSettings {
     /// Returns the path of the socket for the subcommands.
     #[must_use]
     pub fn socket(&self) -> PathBuf {
-        self.data_dir.join("admin.sock")
+        self.data_dir.join(SOCKET)
     }
 
     /// Returns the quota in bytes.
@@ -131,28 +130,4 @@ impl MemberSettings {
     pub fn quota(&self) -> u64 {
         u64::from(self.quota_mib) << 20
     }
-}
-
-/// Returns the name of a variable for clap, unless the variable is empty. clap would parse the empty text, and not use the default.
-fn variable(name: &'static str) -> Option<&'static str> {
-    let is_empty = std::env::var_os(name).is_some_and(|value| value.is_empty());
-    (!is_empty).then_some(name)
-}
-
-/// A flag that is empty counts as not set.
-fn given(text: Option<&str>) -> Option<&str> {
-    text.filter(|text| !text.is_empty())
-}
-
-fn member(text: &str) -> Result<(MemberId, String)> {
-    let (id, address) = text.trim().split_once('=').ok_or("write ID=HOST:PORT")?;
-    Ok((MemberId::new(id.parse()?), address.to_owned()))
-}
-
-fn force(text: &str) -> Result<(MemberId, ClusterId)> {
-    let (id, cluster) = text
-        .trim()
-        .split_once('@')
-        .ok_or("write ID@CLUSTER, as `status` shows them")?;
-    Ok((MemberId::new(id.parse()?), cluster.parse()?))
 }

@@ -1,4 +1,4 @@
-//! All subcommands as one type.
+//! All subcommands but `init` as one type. A program that mounts it may have an `init` of its own.
 
 use std::path::Path;
 

@@ -38,8 +38,9 @@ type Replayed = std::result::Result<Origin, StartError>;
 
 impl<'a> Files<'a> {
     pub(crate) fn open(path: &'a Path, key: Option<&'a Key>) -> Result<Self> {
-        let is_dir = !input::is_stdin(path) && path.is_dir();
-        let dir = is_dir.then(|| StoppedDir::open(path, key)).transpose();
+        let dir = input::is_dir(path)
+            .then(|| StoppedDir::open(path, key))
+            .transpose();
         let dir = dir.map_err(|error| advise(&error, Version::ZERO))?;
         Ok(Self { path, key, dir })
     }

@@ -23,7 +23,15 @@ const LAYERS: &[(&str, &[&str])] = &[
         "store-inspect",
         &["proposer", "store-core", "store-service"],
     ),
-    ("store-cli", &["proposer", "proposer-raft", "store-core"]),
+    (
+        "store-cli",
+        &[
+            "proposer",
+            "proposer-postgres",
+            "proposer-raft",
+            "store-core",
+        ],
+    ),
     (
         "statehouse",
         &[
@@ -182,6 +190,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
     ("control-core", &["orchestrator"]),
     ("control-import", &["proposer"]),
     ("store-cli", &["proposer-testing"]),
+    ("statehouse", &["proposer-testing"]),
     ("controlapi", &["control-testing", "store-cli"]),
     (
         "statectl",

@@ -67,6 +67,11 @@ impl Target {
         })
     }
 
+    pub(crate) fn has_password_in_url(&self) -> bool {
+        let mut hosts = self.address.hosts.iter();
+        hosts.any(|host| host.config.get_password().is_some())
+    }
+
     /// Names the schema, the database and the hosts.
     pub(crate) fn place(&self) -> String {
         let hosts = &self.address.hosts;

@@ -1,6 +1,8 @@
 //! The connection of a command to the service, and its errors.
 
-use std::io::{self, BufReader};
+use std::io::ErrorKind::{BrokenPipe, ConnectionReset, NotConnected};
+use std::io::{self, BufReader, Read};
+use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
@@ -24,6 +26,15 @@ pub(super) fn send(socket: &Path, request: &Request) -> Result<BufReader<UnixStr
     // A service that refuses the connection has said why, which the next read shows.
     let _ = message::send(&stream, request);
     Ok(BufReader::new(stream))
+}
+
+/// Sends a backup, and closes this half of the connection.
+pub(super) fn upload(backup: &mut dyn Read, mut to: &UnixStream) -> io::Result<()> {
+    match io::copy(backup, &mut to).and_then(|_| to.shutdown(Shutdown::Write)) {
+        // A service that stops reading has said why, which the next read shows.
+        Err(error) if matches!(error.kind(), BrokenPipe | ConnectionReset | NotConnected) => Ok(()),
+        sent => sent,
+    }
 }
 
 pub(super) fn unanswered(error: io::Error) -> io::Error {

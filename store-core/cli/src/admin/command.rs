@@ -11,7 +11,7 @@ use proposer::backup::{save_as, save_in};
 use proposer::{Epoch, Version};
 
 use crate::admin::client::{self, unanswered};
-use crate::admin::message::{self, Answer, Request};
+use crate::admin::message::{self, Answer, NEW_MEMBER_WAIT_SECONDS, Request};
 use crate::terminal::{exit_with, printable};
 use crate::{Result, input};
 
@@ -20,9 +20,6 @@ const NO_POSITION: &str = "the service runs an earlier release, which does not t
 /// The IDs of the flags `--keep` and `--dir`. They must differ from those of the program's global flags.
 const KEEP: &str = "backups_to_keep";
 const DIR: &str = "backup_is_directory";
-
-/// How long an addition waits for the new member to answer. A pod must start, and the DNS of Kubernetes caches its old address for 30 s.
-const NEW_MEMBER_WAIT_SECONDS: u64 = 120;
 
 /// Inspect, back up and repair a running service
 #[derive(Clone, Debug, Parser)]

@@ -12,6 +12,8 @@ use crate::admin::status::Status;
 
 /// Far more than any request, or the status of a cluster.
 const LINE_BYTES_MAX: u64 = 1 << 20;
+/// How long a command waits for a new member to answer. A pod must start, and the DNS of Kubernetes caches its old address for 30 s.
+pub(super) const NEW_MEMBER_WAIT_SECONDS: u64 = 120;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -47,6 +49,10 @@ pub(super) enum Request {
         is_confirmed: bool,
         key: Option<[u8; 32]>,
     },
+    /// With a backup, it goes on like [`Request::Restore`].
+    Init {
+        has_backup: bool,
+    },
 }
 
 /// The last answer is `Status`, `Done` or `Failed`.
@@ -60,7 +66,7 @@ pub(super) enum Answer {
         epoch: u64,
         version: u64,
     },
-    /// The service waits for the backup to restore.
+    /// The service waits for the backup.
     Ready,
     /// A text that shows this backup beside the current state.
     Comparison(String),
@@ -106,6 +112,7 @@ mod tests {
     #[test]
     fn messages_keep_their_format() {
         assert_kept(include_str!("../../tests/fixtures/admin-1.jsonl"), 6);
+        assert_kept(include_str!("../../tests/fixtures/admin-1-init.jsonl"), 2);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
         assert_kept(
             include_str!("../../tests/fixtures/admin-1-waiting.jsonl"),

@@ -1,16 +1,13 @@
 //! The command line of a restore. It is no variant of `AdminCommand`, because programs that mount that type may have their own `restore`.
 
-use std::io::ErrorKind::{BrokenPipe, ConnectionReset, NotConnected};
-use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read, Write};
-use std::net::Shutdown;
-use std::os::unix::net::UnixStream;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
 
-use crate::admin::client::{self, unanswered};
+use crate::admin::client::{self, unanswered, upload};
 use crate::admin::message::{self, Answer, Request};
-use crate::terminal::{exit_with, printable};
+use crate::terminal::printable;
 use crate::{Result, input};
 
 const UNKNOWN: &str = "the service has ended, and may have restored the backup; repeat the command only if the epoch in the leader's `status` is unchanged";
@@ -36,10 +33,7 @@ impl RestoreCommand {
     /// Runs the command on the service that [listens](crate::AdminSocket) at `socket`, and ends the process: with status 0, or with a
     /// message and status 1.
     pub fn run_and_exit(&self, socket: impl AsRef<Path>) -> ! {
-        if input::is_stdin(&self.file) && io::stdin().is_terminal() {
-            let what = "a terminal would damage the backup; redirect the input, and give `kubectl exec` or `docker exec` no `-t`";
-            exit_with(Err(what.into()));
-        }
+        input::exit_if_terminal(&self.file);
         let result = self.run(socket, io::stdout().lock());
         input::finish(&self.file, result)
     }
@@ -49,16 +43,9 @@ impl RestoreCommand {
     /// # Errors
     /// If the backup was not restored, or that is not known. The text says what to do.
     pub fn run(&self, socket: impl AsRef<Path>, mut out: impl Write) -> Result {
-        let name = input::name(&self.file);
-        let unreadable = |error| format!("cannot read {name}: {error}");
+        let unreadable = |error| input::unreadable(&self.file, &error);
         let key = input::key_of(&self.file, self.key_file.as_deref())?;
-        let mut backup = BufReader::new(input::open(&self.file).map_err(unreadable)?);
-        if backup.fill_buf().map_err(unreadable)?.is_empty() {
-            return Err(format!(
-                "{name} is empty; to pass a backup to `kubectl exec` or `docker exec`, add `-i`"
-            )
-            .into());
-        }
+        let mut backup = input::open_backup(&self.file)?;
         let is_confirmed = self.yes;
         let mut from = client::send(socket.as_ref(), &Request::Restore { is_confirmed, key })?;
         // The service goes on if the output is closed, so the result must still say what it has done.
@@ -84,13 +71,5 @@ impl RestoreCommand {
                 _ => return Err(client::unexpected().into()),
             }
         }
-    }
-}
-
-fn upload(backup: &mut dyn Read, mut to: &UnixStream) -> io::Result<()> {
-    match io::copy(backup, &mut to).and_then(|_| to.shutdown(Shutdown::Write)) {
-        // A service that stops reading has said why, which the next read shows.
-        Err(error) if matches!(error.kind(), BrokenPipe | ConnectionReset | NotConnected) => Ok(()),
-        sent => sent,
     }
 }

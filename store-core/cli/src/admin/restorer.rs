@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::io::{self, BufReader};
 use std::os::unix::net::UnixStream;
-use std::sync::{Mutex, TryLockError};
+use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 
 use proposer::{AbortReason, Key, RestoreError};
 use store_core::offline::DroppedFields;
@@ -20,6 +20,11 @@ use crate::format::list_dropped;
 pub(super) struct Restorer(Mutex<()>);
 
 impl Restorer {
+    /// Waits for the turn of an `init`, which holds a further state, too. It may follow a killed command whose request has not ended yet.
+    pub(super) fn await_turn(&self) -> MutexGuard<'_, ()> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Reads a backup from the stream, compares it with the state, and restores it if that is confirmed.
     pub(super) fn run<S: Schema>(
         &self,

@@ -10,6 +10,7 @@ use crate::Result;
 use crate::admin::message::{self, Answer, Request};
 use crate::admin::restorer::Restorer;
 use crate::admin::status::{Status, noun};
+use crate::creation::describe_creation;
 
 const PIECE_BYTES: usize = 1 << 16;
 
@@ -23,13 +24,30 @@ pub(super) struct Service<S: Schema> {
 pub(super) trait Member: Send + Sync {
     /// Carries out a request about the members, and says what has happened. Tells `stream` what it is waiting for.
     fn carry_out(&self, request: Request, stream: &UnixStream) -> Result<String>;
+
+    /// Founds the cluster, with the backup that follows on `stream`, or empty.
+    fn found(&self, has_backup: bool, stream: &UnixStream) -> io::Result<()>;
+
+    /// Says what to do while the member has no state, if it waits for an `init` then.
+    fn advice(&self) -> Option<String>;
 }
 
 impl<S: Schema> Service<S> {
     /// Returns the last answer. Sends the earlier ones to `stream`.
     pub(super) fn answer(&self, request: Request, stream: &UnixStream) -> Result<Answer> {
         match (request, &self.member) {
-            (Request::Status, _) => Ok(Answer::Status(Box::new(Status::of(&self.store)))),
+            (Request::Status, member) => {
+                let advice = member.as_ref().and_then(|member| member.advice());
+                Ok(Answer::Status(Box::new(Status::of(&self.store, advice.as_deref()))))
+            }
+            (Request::Init { has_backup }, Some(member)) => {
+                let _turn = self.restorer.await_turn();
+                member.found(has_backup, stream)?;
+                let report = describe_creation(&self.store);
+                tracing::warn!("`init` has {report}");
+                Ok(Answer::Done(report))
+            }
+            (Request::Init { .. }, None) => Err("the service at this socket exists already, and is no member; check the settings".into()),
             (Request::Backup { allow_stale, with_position }, _) => {
                 let report = self.backup(allow_stale, stream)?;
                 let (epoch, version) = (report.epoch.get(), report.version.get());
@@ -98,6 +116,14 @@ impl Write for Pieces {
 
 #[cfg(feature = "raft")]
 impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
+    fn found(&self, has_backup: bool, stream: &UnixStream) -> io::Result<()> {
+        crate::admin::init::carry_out(self, has_backup, stream)
+    }
+
+    fn advice(&self) -> Option<String> {
+        self.advice_before_init()
+    }
+
     fn carry_out(&self, request: Request, stream: &UnixStream) -> Result<String> {
         use proposer::MemberId;
 
@@ -132,8 +158,11 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
             Request::HandOver => {
                 return hand_over(self.hand_over().wait(), "member", "no other voter answers");
             }
-            Request::Status | Request::Backup { .. } | Request::Restore { .. } => {
-                unreachable!("the store answers these")
+            Request::Status
+            | Request::Backup { .. }
+            | Request::Restore { .. }
+            | Request::Init { .. } => {
+                unreachable!("the service answers these")
             }
         };
         let after = self.members();

@@ -7,6 +7,10 @@ use proposer::ClusterStats;
 use serde::{Deserialize, Serialize};
 use store_core::{Schema, Store};
 
+const NO_STATE: &str = "this member has no state yet. If it had data, check that its volume is mounted, and that the path is right. If it \
+    is new, add it, or use `member replace` if it succeeds a lost member. If all members have lost their data, start them from a backup, \
+    which gives up all later writes. Only if the cluster has never existed, start all first members, and allow an empty one";
+
 /// Times are in seconds since 1970. IDs and epochs are text, because many JSON programs round large numbers.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Status {
@@ -59,7 +63,8 @@ pub(super) fn noun<S: Schema>(store: &Store<S>) -> &'static str {
 }
 
 impl Status {
-    pub(super) fn of<S: Schema>(store: &Store<S>) -> Self {
+    /// `advice` replaces the usual one for a member without a state.
+    pub(super) fn of<S: Schema>(store: &Store<S>, advice: Option<&str>) -> Self {
         let (view, stats, log) = (store.view(), store.stats(), store.log_stats());
         let cluster = store.cluster().map(proposer::Cluster::stats);
         let instances = store.cluster().and_then(proposer::Cluster::as_instances);
@@ -79,13 +84,7 @@ impl Status {
             ),
             checkpoint_error
                 .map(|why| format!("no checkpoint can be saved, so the log keeps growing: {why}")),
-            when(
-                !view.has_state(),
-                "this member has no state yet. If it had data, check that its volume is mounted, and that the path is right. If it is new, \
-                 add it, or use `member replace` if it succeeds a lost member. If all members have lost their data, start them from a \
-                 backup, which gives up all later writes. Only if the cluster has never existed, start all first members, and allow an \
-                 empty one",
-            ),
+            when(!view.has_state(), advice.unwrap_or(NO_STATE)),
             when(
                 cluster.as_ref().is_some_and(has_no_leader),
                 &format!("this {} knows no leader", noun(store)),

@@ -9,6 +9,7 @@ mod member_settings;
 mod plain_and_stowed;
 mod restore;
 mod round_trip;
+mod settings;
 mod sources;
 mod stowed;
 mod support;

@@ -16,7 +16,7 @@ use tracing_subscriber::filter::LevelFilter;
 use crate::admin::{assert_fails, run};
 use crate::support::{Job, Site, Tables, add, assert_has, fill};
 
-const FIRST: &str = "--members 7=a:1 --address a:1";
+pub(crate) const FIRST: &str = "--members 7=a:1 --address a:1";
 
 /// Runs jobs
 #[derive(Parser)]
@@ -27,7 +27,7 @@ struct Program {
     command: Option<ServiceCommand>,
 }
 
-fn site() -> Site {
+pub(crate) fn site() -> Site {
     let site = Site::new();
     let (authority, tls) = (Authority::open(site.path("key")).unwrap(), site.path("tls"));
     authority.certify(&tls).unwrap();
@@ -42,9 +42,9 @@ fn site() -> Site {
     site
 }
 
-type Started = (Store<Tables>, AdminServer);
+pub(crate) type Started = (Store<Tables>, AdminServer);
 
-fn free_address() -> SocketAddr {
+pub(crate) fn free_address() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.local_addr().unwrap()
 }
@@ -70,7 +70,7 @@ fn start_at(
     }
 }
 
-fn start(site: &Site, flags: &str) -> Result<Started, String> {
+pub(crate) fn start(site: &Site, flags: &str) -> Result<Started, String> {
     loop {
         if let Some(started) = start_at(site, "data", free_address(), flags) {
             return started;

@@ -1,0 +1,89 @@
+//! Opens a member. `MemberSettings` shares the defaults and the builder.
+
+use std::path::Path;
+
+use proposer::Payload;
+use proposer::log::has_log;
+use proposer_raft::{ClusterId, IdentityFiles, MemberId, Raft, RaftBuilder, Storage};
+
+use crate::Result;
+use crate::settings::StoreSettings;
+use crate::settings::values::given;
+
+pub(crate) const LISTEN: &str = "0.0.0.0:7100";
+pub(crate) const DATA_DIR: &str = "/data";
+pub(crate) const TLS_DIR: &str = "/tls";
+pub(crate) const TLS_NAME: &str = "member";
+
+/// The flags of a member, with their defaults filled in.
+pub(crate) struct Member<'a> {
+    pub(crate) list: &'a [(MemberId, String)],
+    pub(crate) address: Option<&'a str>,
+    pub(crate) listen: &'a str,
+    pub(crate) dir: &'a Path,
+    pub(crate) tls_dir: &'a Path,
+    pub(crate) tls_name: &'a str,
+    pub(crate) force: Option<&'a str>,
+}
+
+impl<'a> Member<'a> {
+    pub(super) fn of(settings: &'a StoreSettings) -> Self {
+        Self {
+            list: &settings.members,
+            address: settings.address.as_deref(),
+            listen: settings.listen_members.as_deref().unwrap_or(LISTEN),
+            dir: settings.data_dir.as_deref().unwrap_or(DATA_DIR.as_ref()),
+            tls_dir: settings.tls_dir.as_deref().unwrap_or(TLS_DIR.as_ref()),
+            tls_name: settings.tls_name.as_deref().unwrap_or(TLS_NAME),
+            force: settings.force.as_deref(),
+        }
+    }
+
+    pub(crate) fn builder<T: Payload>(&self) -> Result<RaftBuilder<T>> {
+        let address =
+            given(self.address).ok_or("this member has no address; set `--address` or ADDRESS")?;
+        let builder = Raft::builder_at(address)
+            .members(self.list)
+            .dir(self.dir)
+            .listen(self.listen)
+            .identity_files(IdentityFiles {
+                certificate: self.tls_dir.join("tls.crt"),
+                key: self.tls_dir.join("tls.key"),
+                authority: self.tls_dir.join("ca.crt"),
+                name: self.tls_name.to_owned(),
+            });
+        let Some(text) = given(self.force) else {
+            return Ok(builder);
+        };
+        let (survivor, ended) = force(text).map_err(|error| format!("FORCE: {error}"))?;
+        Ok(builder.force_new_cluster_from(survivor, ended))
+    }
+
+    /// Returns a member that continues with its data, or waits.
+    pub(super) fn open<T: Payload>(&self, settings: &StoreSettings) -> Result<Raft<T>> {
+        let mut builder = self.builder()?.options(settings.options.raft.clone());
+        if let Some(key) = &settings.options.key {
+            builder = builder.key(key);
+        }
+        if has_log(self.dir) && !has_log(&self.dir.join("log")) {
+            if !Storage::has_files_in(self.dir) {
+                return Err(format!(
+                    "{}: it has a journal, but members are listed; check the path and the settings. To move the service to members, \
+                     save a backup, start them on empty directories, and run `init --from BACKUP`",
+                    self.dir.display()
+                ).into());
+            }
+            // A member has taken this journal over, so this only says where its storage is.
+            builder = builder.take_over();
+        }
+        Ok(builder.open_for_init()?)
+    }
+}
+
+fn force(text: &str) -> Result<(MemberId, ClusterId)> {
+    let (id, cluster) = text
+        .trim()
+        .split_once('@')
+        .ok_or("write ID@CLUSTER, as `status` shows them")?;
+    Ok((MemberId::new(id.parse()?), cluster.parse()?))
+}

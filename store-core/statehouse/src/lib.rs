@@ -4,6 +4,9 @@
 //! [Changing a table]: store::guides::changing_a_table
 //! [Operating a service]: crate::operating
 //! [Running in Kubernetes]: crate::kubernetes
+//! [Running on PostgreSQL]: crate::on_postgres
+//! [members]: crate::operating#three-members
+//! [`StoreSettings`]: cli::StoreSettings
 //! [Three members]: raft::three_members
 //! [A job queue]: raft::job_queue
 //! [The example `jobs`]: crate#in-the-repository
@@ -20,7 +23,6 @@
 //! [An operator]: crate#in-the-repository
 //! [`Feed::map`]: inspect::Feed::map
 //! [`HttpError::new`]: inspect::HttpError::new
-//! [`Journal::open_existing`]: Journal::open_existing
 //! [`Journal`]: Journal
 //! [`Reconciler::watches`]: Reconciler::watches
 //! [`Reconciler`]: Reconciler
@@ -41,6 +43,7 @@
 //! This reference lacks these files, which the repository has:
 //!
 //! - `docs/ARCHITECTURE.md`
+//! - `docs/benchmarks.md`
 //! - `docs/limits.md`
 //! - `docs/metrics.md`
 //! - `store-core/inspect/page/mirror.js`
@@ -61,7 +64,9 @@ pub mod prelude;
 
 /// [tutorial]: crate
 /// [Running in Kubernetes]: crate::kubernetes
-/// [subcommands]: crate::cli
+/// [Running on PostgreSQL]: crate::on_postgres
+/// [Benchmarks]: crate#in-the-repository
+/// [settings and subcommands]: crate::cli
 /// [epoch]: crate#in-the-repository
 /// [limits]: crate#in-the-repository
 /// [rule]: crate::store::guides::memory#choosing-a-quota
@@ -76,13 +81,26 @@ pub mod operating {}
 
 /// [backups]: crate::operating#backups
 /// [rule for a force]: crate::operating#forcing-a-new-cluster
-/// [Choosing a quota]: crate::operating#choosing-a-quota
+/// [Running on PostgreSQL]: crate::on_postgres
+/// [Choosing a quota]: crate::store::guides::memory#choosing-a-quota
 /// [restoring]: crate::operating#restoring
 /// [settings and subcommands]: crate::cli
 /// [Changing a table]: crate::store::guides::changing_a_table
 ///
 #[doc = include_str!("../guides/kubernetes.md")]
 pub mod kubernetes {}
+
+/// [Running in Kubernetes]: crate::kubernetes
+/// [ports]: crate::kubernetes#ports
+/// [hourly job]: crate::kubernetes#backups
+/// [restore]: crate::kubernetes#restoring
+/// [alerts]: crate::kubernetes#alerts
+/// [reference]: crate::postgres
+/// [URL]: crate::postgres#the-url
+/// [changes a table]: crate::postgres#releases
+///
+#[doc = include_str!("../guides/postgres.md")]
+pub mod on_postgres {}
 
 /// Tables, transactions, queries, snapshots, watches and backups: the crate `store-core`.
 pub mod store {
@@ -108,7 +126,7 @@ pub use proposer_postgres as postgres;
 #[cfg(feature = "raft")]
 #[doc(inline)]
 pub use proposer_raft as raft;
-/// Subcommands for stored data and for a running service. Needs the feature `cli`.
+/// The settings that start a store, and subcommands for stored data and for a running service. Needs the feature `cli`.
 ///
 #[cfg(feature = "cli")]
 #[doc(inline)]

@@ -204,13 +204,14 @@ fn the_commands_of_the_guide_work() {
     fill(&store);
     let before = store
         .backup()
-        .to_file(site.path("13.backup"))
+        .to_file(site.path("jobs.backup"))
         .wait()
         .unwrap();
     store.update(|tx| tx.delete::<Worker>("cat")).unwrap();
     store.close();
     let guide = include_str!("../../../statehouse/guides/operating.md");
-    // The later commands need a running service.
+    // The earlier and the later commands start a service, or need one.
+    let (_, guide) = guide.split_once("## Backups").unwrap();
     let (guide, _) = guide.split_once("## Replacing a member").unwrap();
     let blocks = guide.split("```sh\n").skip(1);
     for line in blocks.flat_map(|block| block.lines().take_while(|line| *line != "```")) {

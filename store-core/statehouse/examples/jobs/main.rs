@@ -1,7 +1,5 @@
-//! The service of the tutorial, in the order of its steps. `cargo run -p statehouse --example jobs` starts it in the directory `data`.
+//! The service of the tutorial, in the order of its steps. `cargo run -p statehouse --example jobs -- --help` lists its settings.
 
-#[expect(dead_code, reason = "step 7 leaves it to the reader to call these")]
-mod members;
 #[cfg(test)]
 mod tests;
 
@@ -31,12 +29,6 @@ struct Job {
 enum State {
     Waiting,
     Done,
-}
-
-fn open(dir: &str) -> Result<Store<Tables>, StartError> {
-    let store = Store::new(Journal::open(dir, JournalOptions::default())?)?;
-    store.set_quota(Some(32 << 20)); // In encoded bytes. For flat structs, this suits 1 GiB of memory.
-    Ok(store)
 }
 
 use std::collections::BTreeSet;
@@ -177,45 +169,64 @@ async fn events(
     feed.stream(Job::BY_WORKER.eq(&worker), &headers)
 }
 
+async fn serve(store: &Store<Tables>, address: &str, shutdown: &Shutdown) -> Result<(), Failure> {
+    let watched = store.clone();
+    std::thread::spawn(move || watch_workers(&watched, |all| println!("{} workers", all.len())));
+    let reconciler = Reconciler::new(store, Job::BY_STATE.eq(&State::Waiting));
+    let inspector = Inspector::new(store)
+        .table::<Worker>()
+        .table::<Job>()
+        .reconciler("jobs", reconciler.status());
+    let routes = Router::new()
+        .route("/requests/{id}", put(send).with_state(Commands::new(store)))
+        .route("/workers/{name}/jobs", get(jobs))
+        .route("/workers/{name}/events", get(events))
+        .with_state(Feed::new(store).stop_on(shutdown.begun()))
+        .merge(statehouse::inspect::probes(store)) // `/healthz` and `/readyz`.
+        .nest_service("/inspect", inspector.stop_on(shutdown.begun()).router());
+    let listener = tokio::net::TcpListener::bind(address).await?;
+    tokio::select! {
+        served = axum::serve(listener, routes).with_graceful_shutdown(shutdown.begun()) => served?,
+        () = shutdown.deadline() => {} // A stalled client would block the shutdown forever.
+        end = reconciler.run(|item| run_job(store, item)) => return Err(end.into()), // The store has stopped.
+    }
+    store.close();
+    Ok(())
+}
+
+use clap::Parser;
+use statehouse::cli::{StoreCommand, StoreSettings};
+
+/// Assigns jobs to workers
+#[derive(Parser)]
+struct Args {
+    /// Where to serve the API
+    #[arg(long, default_value = "127.0.0.1:8100")]
+    listen: String,
+    #[command(flatten)]
+    store: StoreSettings,
+    #[command(subcommand)]
+    command: Option<StoreCommand>,
+}
+
 #[tokio::main]
 async fn main() {
-    if let Err(error) = serve().await {
+    let args = Args::parse();
+    if let Some(command) = &args.command {
+        command.run_and_exit::<Tables>(&args.store);
+    }
+    tracing_subscriber::fmt().init();
+    if let Err(error) = run(args).await {
         eprintln!("error: {error}");
         std::process::exit(1);
     }
 }
 
-async fn serve() -> Result<(), Failure> {
+async fn run(args: Args) -> Result<(), Failure> {
     // Before the start, because the first process of a container ignores a signal without a handler.
     let shutdown = Shutdown::on_sigterm(std::time::Duration::from_secs(5))?;
-    let start = tokio::task::spawn_blocking(|| open("data"));
-    let store = tokio::select! {
-        started = start => started??,
-        () = shutdown.begun() => std::process::exit(0), // An interrupted start is as safe as a crash.
-    };
-    let watched = store.clone();
-    std::thread::spawn(move || watch_workers(&watched, |all| println!("{} workers", all.len())));
-    let reconciler = Reconciler::new(&store, Job::BY_STATE.eq(&State::Waiting));
-    let inspector = Inspector::new(&store)
-        .table::<Worker>()
-        .table::<Job>()
-        .reconciler("jobs", reconciler.status());
-    let routes = Router::new()
-        .route(
-            "/requests/{id}",
-            put(send).with_state(Commands::new(&store)),
-        )
-        .route("/workers/{name}/jobs", get(jobs))
-        .route("/workers/{name}/events", get(events))
-        .with_state(Feed::new(&store).stop_on(shutdown.begun()))
-        .merge(statehouse::inspect::probes(&store)) // `/healthz` and `/readyz`.
-        .nest_service("/inspect", inspector.stop_on(shutdown.begun()).router());
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:8100").await?;
-    tokio::select! {
-        served = axum::serve(listener, routes).with_graceful_shutdown(shutdown.begun()) => served?,
-        () = shutdown.deadline() => {} // A stalled client would block the shutdown forever.
-        end = reconciler.run(|item| run_job(&store, item)) => return Err(end.into()), // The store has stopped.
+    match args.store.open_until(shutdown.begun()).await? {
+        Some(open) => serve(open.store(), &args.listen, &shutdown).await,
+        None => Ok(()), // SIGTERM has interrupted the start.
     }
-    store.close();
-    Ok(())
 }

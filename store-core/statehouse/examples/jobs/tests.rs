@@ -2,6 +2,12 @@
 
 use super::*;
 
+fn open(dir: &str) -> Result<Store<Tables>, StartError> {
+    let store = Store::new(Journal::open(dir, JournalOptions::default())?)?;
+    store.set_quota(Some(32 << 20)); // In encoded bytes. For flat structs, this suits 1 GiB of memory.
+    Ok(store)
+}
+
 #[tokio::test]
 async fn a_retry_gets_the_first_reply() -> Result<(), Failure> {
     let store = Store::<Tables>::new(Loopback::new())?;

@@ -1,4 +1,4 @@
-//! A replicated service as the program of a `StatefulSet`. The guide "Running in Kubernetes" explains it and the files beside it.
+//! One program for a journal, for a `Deployment` on PostgreSQL, and for a `StatefulSet`. The guide "Running in Kubernetes" explains it.
 
 mod service;
 #[cfg(test)]
@@ -7,16 +7,16 @@ mod tests;
 use std::time::Duration;
 
 use clap::Parser;
-use statehouse::cli::{MemberSettings, ServiceCommand};
+use statehouse::cli::{StoreCommand, StoreSettings};
 use statehouse::service::{Failure, Shutdown, compare_members};
 use tracing_subscriber::EnvFilter;
 
-/// Runs jobs, on several members
+/// Runs jobs
 #[derive(Parser)]
 #[command(name = "jobs")]
 struct Settings {
     #[command(flatten)]
-    member: MemberSettings,
+    store: StoreSettings,
     /// Where to serve the API and the probes
     #[arg(long, env, default_value = "0.0.0.0:8100")]
     listen_http: String,
@@ -27,14 +27,14 @@ struct Settings {
     #[arg(long, env, default_value = "127.0.0.1:8102")]
     listen_page: String,
     #[command(subcommand)]
-    command: Option<ServiceCommand>,
+    command: Option<StoreCommand>,
 }
 
 #[tokio::main]
 async fn main() -> std::io::Result<()> {
     let settings = Settings::parse();
     if let Some(command) = &settings.command {
-        command.run_and_exit::<service::Tables>(settings.member.socket());
+        command.run_and_exit::<service::Tables>(&settings.store);
     }
     let shutdown = Shutdown::on_sigterm(Duration::from_secs(4))?;
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| "info,openraft=off".into());
@@ -42,20 +42,18 @@ async fn main() -> std::io::Result<()> {
     log.with_ansi(false).init();
     let served = serve(settings, shutdown).await;
     let served = served.inspect_err(|error| eprintln!("error: {error}"));
-    std::process::exit(served.is_err().into()) // Dropping the runtime would wait for an interrupted start.
+    std::process::exit(served.is_err().into())
 }
 
 async fn serve(settings: Settings, shutdown: Shutdown) -> Result<(), Failure> {
-    let member = settings.member;
-    let start = tokio::task::spawn_blocking(move || member.start(member.builder()?));
-    let (store, _admin) = tokio::select! {
-        started = start => started??,
-        () = shutdown.begun() => return Ok(()), // An interrupted start is as safe as a crash.
+    let Some(open) = settings.store.open_until(shutdown.begun()).await? else {
+        return Ok(());
     };
+    let store = open.store();
     let release = env!("CARGO_PKG_VERSION");
-    tokio::spawn(compare_members(&store, release, Duration::from_mins(10)));
+    tokio::spawn(compare_members(store, release, Duration::from_mins(10)));
 
-    let (api, inspector, work) = service::build(&store, &shutdown);
+    let (api, inspector, work) = service::build(store, &shutdown);
     let api = listen(&settings.listen_http, api, &shutdown);
     let metrics = inspector.monitoring();
     let metrics = listen(&settings.listen_monitoring, metrics, &shutdown);

@@ -88,8 +88,6 @@ spec:
           image: jobs:1
           envFrom:
             - configMapRef: { name: jobs }
-            # It has `CREATE`, and exists only during the first start.
-            - configMapRef: { name: jobs-first-start, optional: true }
           env:
             - name: POD_NAME
               valueFrom:

@@ -1,36 +1,42 @@
-//! Runs the example as one member, and compares its settings with the manifest.
+//! Runs the example on each log, and compares its settings with the manifests.
 
-use std::fs;
-use std::net::TcpListener;
+mod logs;
+mod site;
 
 use clap::CommandFactory as _;
-use statehouse::cli::AdminCommand;
 use statehouse::prelude::*;
-use statehouse::raft::Authority;
 use statehouse::raft::testing::TestCluster;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::*;
 
+const MANIFESTS: [&str; 3] = [
+    include_str!("manifest.yaml"),
+    include_str!("postgres.yaml"),
+    include_str!("postgres-shell.yaml"),
+];
+
 #[test]
-fn each_variable_of_the_manifest_is_a_setting() {
+fn each_variable_of_the_manifests_is_a_setting() {
     let settings = Settings::command();
     settings.clone().debug_assert();
     let known: Vec<_> = settings
         .get_arguments()
         .filter_map(|it| it.get_env()?.to_str())
         .collect();
-    let words = include_str!("manifest.yaml").split([' ', ':', ',', '\n']);
+    let words = MANIFESTS
+        .iter()
+        .flat_map(|it| it.split([' ', ':', ',', '\n']));
     let is_variable = |word: &&str| {
         word.len() > 3
             && word
                 .bytes()
                 .all(|byte| byte.is_ascii_uppercase() || byte == b'_')
     };
-    let unknown: Vec<_> = words
+    let mut unknown: Vec<_> = words
         .filter(is_variable)
         .filter(|word| !known.contains(word))
         .collect();
+    unknown.dedup();
     assert_eq!(unknown, ["POD_NAME", "MALLOC_ARENA_MAX"]);
 }
 
@@ -39,55 +45,19 @@ fn a_service_needs_at_most_eighty_lines_beside_its_own() {
     assert!(include_str!("main.rs").lines().count() <= 80);
 }
 
-#[tokio::test]
-async fn a_member_answers_its_subcommands_until_it_is_stopped() -> Result<(), Failure> {
-    let dir = tempfile::tempdir()?;
-    Authority::open(dir.path().join("key"))?.certify(&dir)?;
-    for (written, mounted) in [
-        ("member.pem", "tls.crt"),
-        ("member.key", "tls.key"),
-        ("authority.pem", "ca.crt"),
-    ] {
-        fs::rename(dir.path().join(written), dir.path().join(mounted))?;
+#[test]
+fn the_manifests_and_the_guides_have_the_default_quota() {
+    let settings = Settings::command();
+    let quota = settings
+        .get_arguments()
+        .find(|it| it.get_long() == Some("quota-mib"));
+    let quota = quota.unwrap().get_default_values()[0].display();
+    for manifest in MANIFESTS {
+        let line = manifest.lines().find(|line| line.contains("QUOTA_MIB"));
+        assert!(line.unwrap().contains(&format!("\"{quota}\"")));
     }
-    let (path, stop) = (dir.path().display(), Shutdown::new(Duration::from_mins(1)));
-    let (socket, service) = loop {
-        let free = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-        let flags = format!(
-            "--create --members 7=pod:7100 --address pod:7100 --listen-members {free} --listen-http 127.0.0.1:0 \
-             --listen-monitoring 127.0.0.1:0 --listen-page 127.0.0.1:0"
-        );
-        let dirs = [format!("--data-dir={path}"), format!("--tls-dir={path}")];
-        let words = ["jobs"]
-            .into_iter()
-            .chain(flags.split(' '))
-            .map(str::to_owned);
-        let settings = Settings::try_parse_from(words.chain(dirs))?;
-        let (socket, service) = (
-            settings.member.socket(),
-            tokio::spawn(serve(settings, stop.clone())),
-        );
-        while !socket.exists() && !service.is_finished() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        if socket.exists() {
-            break (socket, service);
-        }
-        // Another test may have taken the port.
-        let error = service.await?.expect_err("nothing has stopped it");
-        assert!(error.to_string().contains("in use"), "{error}");
-    };
-    let mut out = Vec::new();
-    AdminCommand::parse_from(["jobs", "status"]).run(&socket, &mut out)?;
-    let text = String::from_utf8(out)?;
-    assert!(
-        text.contains("7   leader") && text.contains("certificate  expires in"),
-        "{text}"
-    );
-    stop.begin();
-    service.await??;
-    assert!(!socket.exists());
-    Ok(())
+    assert!(include_str!("../../README.md").contains(&format!("set_quota(Some({quota} << 20))")));
+    assert!(include_str!("../../../guides/memory.md").contains(&format!("default is {quota} MiB")));
 }
 
 /// Repeats a probe until its answer ends with this line.
@@ -101,14 +71,11 @@ async fn await_answer(
     tokio::spawn(axum::serve(listener, Inspector::new(store).monitoring()).into_future());
     let began = std::time::Instant::now();
     loop {
-        let (mut stream, mut answer) = (
-            tokio::net::TcpStream::connect(address).await?,
-            String::new(),
-        );
-        stream
-            .write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())
-            .await?;
-        stream.read_to_string(&mut answer).await?;
+        let answer = tokio::task::spawn_blocking({
+            let request = format!("GET {path}");
+            move || site::call(address, &request, "")
+        })
+        .await??;
         if answer.lines().last() == Some(line) {
             return Ok(());
         }

@@ -4,7 +4,7 @@
 //! under a lock. So of several requests, at most one succeeds.
 //!
 //! An empty cluster begins with a backup of the empty state. Thus every request has the same single step that counts, and any request can
-//! follow an interrupted one. The terms leap, too, so the fencing tokens exceed those of a lost cluster.
+//! follow an interrupted one.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};

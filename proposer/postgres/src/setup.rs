@@ -15,8 +15,8 @@ use crate::tables::{FORMAT, sql};
 use crate::trouble::{Result, Trouble};
 
 const KEY_PURPOSE: &str = "data-key";
-const EXIST: &str = "the log's tables exist already; open them to keep their state. To go back to a backup, which gives up all later writes, \
-    restore it in the running service, or create the tables in another schema";
+const EXIST: &str = "the log's tables exist already; start the service to keep their state. To go back to a backup, which gives up all \
+    later writes, restore it in the running service, or create the tables in another schema";
 
 /// What a start does before it reads the log.
 pub(crate) enum Origin {
@@ -172,8 +172,14 @@ impl Creation<'_> {
             .chain(schema)
             .chain([sql::CREATE])
             .try_for_each(script);
-        if let Err(trouble) = tables {
+        if let Err(mut trouble) = tables {
             session.close();
+            if !has_schema {
+                trouble.what.insert_str(
+                    0,
+                    "the schema does not exist, so check its name. Creating it has failed: ",
+                );
+            }
             return self.check_absence(session).and(Err(trouble));
         }
         let (format, release) = (i64::from(FORMAT), Release::CURRENT.to_string());

@@ -12,7 +12,7 @@ use crate::{Result, input};
 
 /// Create the data of a new service, empty or from a backup
 ///
-/// Fails if data exists. A damaged backup creates nothing, and an interrupted command can be repeated. For a journal or PostgreSQL, run it
+/// Fails if data exists. A damaged backup creates no data, and an interrupted command can be repeated. For a journal or PostgreSQL, run it
 /// before the first start. For members, start them all, and run it beside the member with the smallest ID.
 ///
 /// Run it by hand, and never as a part of each start: it would turn a missing volume or a wrong URL into an empty service.

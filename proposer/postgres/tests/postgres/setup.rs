@@ -408,3 +408,14 @@ fn the_tables_of_format_1_open() {
         );
     }
 }
+
+/// The server's refusal alone suggested that the role needs more privileges.
+#[test]
+fn a_creation_names_a_mistyped_schema() {
+    let database = Database::new(&site!().url(), "typo").unwrap();
+    assert_refused(
+        Ledger::new(database.create()),
+        proposer::DatabaseProblem::Unavailable,
+        "the schema does not exist",
+    );
+}

@@ -4,13 +4,16 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::{Vault, has_data, has_log};
+use proposer::log::{SALVAGE_ADVICE, Vault, has_data, has_log};
 use proposer::{Journal, StartError};
 use store_core::{Changes, Schema, Store};
 
 use crate::creation::{IF_MISSING, describe_creation};
 use crate::settings::StoreSettings;
 use crate::{Result, input};
+
+const SALVAGE: &str = "Do not cut or remove any file. Move the directory aside, and copy your newest backup into it under the name `backup`, \
+    if you have one. Then run `init --from DIRECTORY`. This keeps everything that can be rebuilt, gives up the rest, and begins a new epoch";
 
 type Log<S> = Journal<Changes<S>>;
 
@@ -36,6 +39,10 @@ pub(super) fn init<S: Schema>(
     from: Option<&Path>,
 ) -> Result<String> {
     expect_no_data(dir)?;
+    if let Some(source) = from.filter(|from| is_of_member(from)) {
+        let advice = "name a backup, which `export` and `import` make from this directory";
+        return Err(format!("{}: it belongs to a member; {advice}", source.display()).into());
+    }
     let backup = from
         .filter(|from| !input::is_dir(from))
         .map(input::open_backup)
@@ -65,9 +72,13 @@ fn lock<S: Schema>(settings: &StoreSettings, dir: &Path) -> Result<Log<S>> {
     Ok(Journal::in_vault(vault, settings.options.journal.clone())?)
 }
 
+fn is_of_member(dir: &Path) -> bool {
+    has_log(&dir.join("log"))
+}
+
 /// Fails for the directory of a member.
 fn has_journal(dir: &Path) -> Result<bool> {
-    if has_log(&dir.join("log")) {
+    if is_of_member(dir) {
         return Err(format!(
             "{}: it belongs to a member; check the path, or set `--members` or MEMBERS",
             dir.display()
@@ -89,12 +100,10 @@ fn expect_no_data(dir: &Path) -> Result {
     Ok(())
 }
 
+/// Replaces the library's advice for damage, which names a function.
 fn advise(error: StartError) -> Box<dyn std::error::Error + Send + Sync> {
-    if error.is_damage() {
-        return format!(
-            "{error}. To salvage the directory, move it aside, and run `init --from DIRECTORY`"
-        )
-        .into();
+    match error.to_string().split_once(SALVAGE_ADVICE) {
+        Some((damage, rest)) => format!("{damage}{SALVAGE}{rest}").into(),
+        None => error.into(),
     }
-    error.into()
 }

@@ -313,6 +313,11 @@ fn the_directory_of_member_settings_opens_and_can_be_forced() {
     let journal = settings(&site, "--data-dir ./data");
     assert_has(&refusal(&journal), "belongs to a member");
     assert_eq!(init(&site, &journal, ""), Err(refusal(&journal)));
+    let other = settings(&site, "--data-dir ./other");
+    assert_has(
+        &init(&site, &other, "--from ./data").unwrap_err(),
+        "belongs to a member",
+    );
     let (_, open) = member(&site, &format!("--force 7@{cluster}"));
     assert_eq!(open.store().view().len::<Job>(), 3);
     assert_ne!(

@@ -215,7 +215,8 @@ async fn main() {
     if let Some(command) = &args.command {
         command.run_and_exit::<Tables>(&args.store);
     }
-    tracing_subscriber::fmt().init();
+    let log = tracing_subscriber::fmt();
+    log.with_env_filter("info,openraft=off").init();
     if let Err(error) = run(args).await {
         eprintln!("error: {error}");
         std::process::exit(1);

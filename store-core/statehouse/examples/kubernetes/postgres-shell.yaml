@@ -1,4 +1,5 @@
 # An idle pod with the settings of `postgres.yaml`, in which you run `init`. Applying this file creates no data.
+# Keep its quota and its memory limit equal to those of that file.
 apiVersion: v1
 kind: Pod
 metadata: { name: jobs-shell, namespace: prod }
@@ -16,7 +17,7 @@ spec:
   containers:
     - name: jobs
       image: jobs:1
-      command: [sleep, "3600"]
+      command: [sleep, infinity]
       env:
         - name: DATABASE_URL
           valueFrom:
@@ -26,6 +27,7 @@ spec:
             secretKeyRef: { name: jobs-database, key: schema }
         - { name: DATABASE_PASSWORD_FILE, value: /database/password }
         - { name: QUOTA_MIB, value: "32" }
+        - { name: MALLOC_ARENA_MAX, value: "2" }
       resources:
         limits: { memory: 1Gi }
       securityContext:

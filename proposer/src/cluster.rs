@@ -40,6 +40,12 @@ pub trait Cluster: Send + Sync {
     /// Sends a request to the handler of the other member that leads, and returns its answer.
     fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>>;
 
+    /// Returns the size limit of a forwarded request and of its answer, in bytes. The default, `None`, states none.
+    #[doc(hidden)]
+    fn forward_bytes_max(&self) -> Option<usize> {
+        None
+    }
+
     /// Lets `handler` answer forwarded requests as long as it exists. Returns false, and changes nothing, if another one does that.
     fn serve(&self, handler: Weak<dyn Handler>) -> bool;
 

@@ -8,10 +8,12 @@ use store_core::{AbortReason, Schema, WriteTx};
 
 use crate::refusal::{ExecuteError, Refusal};
 
-/// Maximum size of an encoded command in bytes. Its changes must also fit into one transaction of the log.
+/// The default of [`CommandOptions::command_bytes_max`].
 pub const COMMAND_BYTES_MAX: usize = 1 << 20;
-/// Maximum size of an encoded reply or refusal in bytes. Receipts store it, so read larger results from the store.
+/// The default of [`CommandOptions::reply_bytes_max`].
 pub const REPLY_BYTES_MAX: usize = 64 << 10;
+/// Room for what travels with a forwarded command or reply: its ID, its notes, and the text of a refusal.
+const ENVELOPE_BYTES: usize = 64 << 10;
 
 /// A transaction as a value, which any member can send to the leader. A program has one command type, usually an enum.
 ///
@@ -56,6 +58,32 @@ pub struct CommandOptions {
     pub receipts_max: usize,
     /// Their total size in bytes. Each counts with its ID, its reply and 128 bytes. Default: 64 MiB.
     pub receipt_bytes_max: u64,
+    /// Maximum size of an encoded command in bytes. Its changes must also fit into one transaction of the log. Default: 1 MiB.
+    ///
+    /// This limit and the next are lowered, with a warning, to what the log forwards: 64 KiB less than 4 MiB on PostgreSQL, or than 16 MiB
+    /// with Raft.
+    pub command_bytes_max: usize,
+    /// Maximum size of an encoded reply or refusal in bytes. Its receipt stores it, so it must fit into one transaction together with the
+    /// changes, and it counts for `receipt_bytes_max`. Default: 64 KiB.
+    pub reply_bytes_max: usize,
+}
+
+impl CommandOptions {
+    /// Lowers the limits, so that a command that works on the leader also works through a follower.
+    pub(crate) fn fit_into(&mut self, forward_bytes_max: usize) {
+        let max = forward_bytes_max.saturating_sub(ENVELOPE_BYTES);
+        for (option, limit) in [
+            ("command_bytes_max", &mut self.command_bytes_max),
+            ("reply_bytes_max", &mut self.reply_bytes_max),
+        ] {
+            if *limit > max {
+                tracing::warn!(
+                    "`{option}` is {limit}, but this log forwards at most {max} bytes, so that is the limit"
+                );
+                *limit = max;
+            }
+        }
+    }
 }
 
 impl Default for CommandOptions {
@@ -64,6 +92,8 @@ impl Default for CommandOptions {
             timeout: Duration::from_secs(10),
             receipts_max: 100_000,
             receipt_bytes_max: 64 << 20,
+            command_bytes_max: COMMAND_BYTES_MAX,
+            reply_bytes_max: REPLY_BYTES_MAX,
         }
     }
 }
@@ -84,14 +114,14 @@ pub enum CommandError<E> {
         "the request ID was already used for another command; if this is a retry, the first request was decided, so do not send it again"
     )]
     IdReused,
-    /// The encoded command exceeds [`COMMAND_BYTES_MAX`].
+    /// The encoded command exceeds [`COMMAND_BYTES_MAX`]. With another limit, the error is [`OverLimit`](Self::OverLimit).
     #[error("the command has {bytes} bytes; the maximum is {COMMAND_BYTES_MAX}")]
     TooLarge {
         /// Its size.
         bytes: usize,
     },
-    /// The command has returned [`ExecuteError::Failed`] or panicked, its result exceeds a limit, or it or its result cannot
-    /// be encoded or decoded. No receipt is stored.
+    /// The command has returned [`ExecuteError::Failed`] or panicked, or it or its result cannot be encoded or decoded.
+    /// No receipt is stored.
     #[error("the command failed and changed nothing; the server's log has the cause")]
     Failed {
         /// The details, for the operator.
@@ -146,6 +176,30 @@ pub enum CommandError<E> {
         /// The limit of the store.
         max: usize,
     },
+    /// The encoded command exceeds a [`command_bytes_max`](CommandOptions::command_bytes_max) other than the default.
+    #[error("the command has {bytes} bytes; the maximum is {max}")]
+    OverLimit {
+        /// Its size.
+        bytes: usize,
+        /// The limit.
+        max: usize,
+    },
+    /// The reply or the refusal exceeds the leader's [`reply_bytes_max`](CommandOptions::reply_bytes_max). No receipt is stored.
+    #[error(
+        "the command changed nothing, because its reply would have {bytes} bytes, and the maximum is {max}; ask for less"
+    )]
+    ReplyTooLarge {
+        /// Its encoded size.
+        bytes: usize,
+        /// The limit.
+        max: usize,
+    },
+    /// Only from `send_since`: receipts from after the caller's version are gone. This member has `version`.
+    #[doc(hidden)]
+    #[error(
+        "the receipt of an earlier attempt may be gone, so the command was not repeated; read the state before you send it again"
+    )]
+    ReceiptExpired { version: u64 },
 }
 
 impl<E: Refusal> CommandError<E> {
@@ -155,7 +209,7 @@ impl<E: Refusal> CommandError<E> {
     /// |---|---|
     /// | `Refused` | [`Refusal::http_status`] |
     /// | `IdReused`, `UnreadableRefusal` | 409 |
-    /// | `TooLarge`, `ChangesTooLarge`, `TooManyChanges` | 413 |
+    /// | `TooLarge`, `OverLimit`, `ReplyTooLarge`, `ChangesTooLarge`, `TooManyChanges` | 413 |
     /// | `Failed`, `UnreadableReply` | 500 |
     /// | `Unavailable`, `Unknown` | 503 |
     /// | `OverQuota` | 507 |
@@ -164,9 +218,12 @@ impl<E: Refusal> CommandError<E> {
         match self {
             Self::Refused(refusal) => refusal.http_status(),
             Self::IdReused | Self::UnreadableRefusal { .. } => 409,
-            Self::TooLarge { .. } | Self::ChangesTooLarge { .. } | Self::TooManyChanges { .. } => {
-                413
-            }
+            Self::ReceiptExpired { .. } => 412,
+            Self::TooLarge { .. }
+            | Self::OverLimit { .. }
+            | Self::ReplyTooLarge { .. }
+            | Self::ChangesTooLarge { .. }
+            | Self::TooManyChanges { .. } => 413,
             Self::Failed { .. } | Self::UnreadableReply { .. } => 500,
             Self::Unavailable(_) | Self::Unknown(_) => 503,
             Self::OverQuota { .. } => 507,

@@ -50,7 +50,7 @@ pub(crate) struct Recorder(Mutex<CommandStats>);
 pub(crate) struct Call<'a> {
     recorder: &'a Recorder,
     began: Instant,
-    counter: fn(&mut CommandStats) -> &mut u64,
+    counter: Option<fn(&mut CommandStats) -> &mut u64>,
 }
 
 impl Recorder {
@@ -68,7 +68,7 @@ impl Recorder {
         Call {
             recorder: self,
             began: Instant::now(),
-            counter: |stats| &mut stats.cancelled,
+            counter: Some(|stats| &mut stats.cancelled),
         }
     }
 
@@ -80,20 +80,24 @@ impl Recorder {
 impl Call<'_> {
     pub(crate) fn end<E>(mut self, error: Option<&CommandError<E>>) {
         use CommandError as Error;
-        self.counter = match error {
+        self.counter = Some(match error {
+            // This is how a new client learns the version, and its next attempt counts.
+            Some(Error::ReceiptExpired { .. }) => return self.counter = None,
             None | Some(Error::UnreadableReply { .. }) => |stats| &mut stats.applied,
             Some(Error::Refused(_) | Error::UnreadableRefusal { .. }) => |stats| &mut stats.refused,
             Some(Error::IdReused) => |stats| &mut stats.id_reused,
             Some(
                 Error::Failed { .. }
                 | Error::TooLarge { .. }
+                | Error::OverLimit { .. }
+                | Error::ReplyTooLarge { .. }
                 | Error::ChangesTooLarge { .. }
                 | Error::TooManyChanges { .. },
             ) => |stats| &mut stats.failed,
             Some(Error::Unavailable(_)) => |stats| &mut stats.unavailable,
             Some(Error::Unknown(_)) => |stats| &mut stats.unknown,
             Some(Error::OverQuota { .. }) => |stats| &mut stats.over_quota,
-        };
+        });
     }
 }
 
@@ -102,7 +106,8 @@ impl Drop for Call<'_> {
         let duration = self.began.elapsed();
         let stats = &mut *self.recorder.stats();
         stats.running -= 1;
-        *(self.counter)(stats) += 1;
+        let Some(counter) = self.counter else { return };
+        *counter(stats) += 1;
         let bucket = stats
             .durations
             .partition_point(|(bound, _)| *bound < duration);

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::ForwardError;
+use proposer::{Cluster, ForwardError};
 use store_core::{Committed, Epoch, Kind, Schema, Store, Version};
 use tokio::time::timeout;
 
@@ -70,6 +70,8 @@ struct Attempts {
     /// Whether one has ended that may have applied the command.
     is_in_doubt: bool,
     is_running: bool,
+    /// A version from before the earlier attempts of a remote client.
+    since: Option<Version>,
     last_problem: Option<String>,
 }
 
@@ -91,7 +93,10 @@ where
     /// # Panics
     /// Like [`Commands::new`].
     #[must_use]
-    pub fn with_options(store: &Store<C::Schema>, options: CommandOptions) -> Self {
+    pub fn with_options(store: &Store<C::Schema>, mut options: CommandOptions) -> Self {
+        if let Some(max) = store.cluster().and_then(Cluster::forward_bytes_max) {
+            options.fit_into(max);
+        }
         let executor = Arc::new(Executor {
             store: store.clone(),
             options,
@@ -125,7 +130,18 @@ where
         id: &RequestId,
         command: &C,
     ) -> Result<Committed<C::Reply>, CommandError<C::Error>> {
-        self.call_and_record(Some(id.clone()), command).await
+        self.send_since(id, command, None).await
+    }
+
+    /// Like [`send`](Self::send), but runs the command only if all receipts from after the version `since` are kept.
+    #[doc(hidden)]
+    pub async fn send_since(
+        &self,
+        id: &RequestId,
+        command: &C,
+        since: Option<Version>,
+    ) -> Ended<C> {
+        self.call_and_record(Some(id.clone()), command, since).await
     }
 
     /// Applies a command **at most once**, and stores no receipt. Returns when this member's store shows the changes.
@@ -139,7 +155,13 @@ where
         &self,
         command: &C,
     ) -> Result<Committed<C::Reply>, CommandError<C::Error>> {
-        self.call_and_record(None, command).await
+        self.call_and_record(None, command, None).await
+    }
+
+    /// Returns the options that are in effect.
+    #[must_use]
+    pub fn options(&self) -> &CommandOptions {
+        &self.executor.options
     }
 
     /// Returns statistics of the calls that this value and its clones have made.
@@ -152,8 +174,19 @@ where
         stats
     }
 
-    async fn call_and_record(&self, id: Option<RequestId>, command: &C) -> Ended<C> {
-        let (call, mut attempts) = (self.recorder.begin(), Attempts::default());
+    async fn call_and_record(
+        &self,
+        id: Option<RequestId>,
+        command: &C,
+        since: Option<Version>,
+    ) -> Ended<C> {
+        let (call, mut attempts) = (
+            self.recorder.begin(),
+            Attempts {
+                since,
+                ..Attempts::default()
+            },
+        );
         let ended = self.run(id.clone(), command, &mut attempts).await;
         if let Some(cause) = ended.as_ref().err().and_then(CommandError::hidden_cause) {
             let request = id.as_ref().map(RequestId::as_str);
@@ -167,6 +200,7 @@ where
                     .to_owned(),
             ),
             error @ (CommandError::OverQuota { .. }
+            | CommandError::ReplyTooLarge { .. }
             | CommandError::ChangesTooLarge { .. }
             | CommandError::TooManyChanges { .. })
                 if is_in_doubt =>
@@ -187,10 +221,10 @@ where
         let command = encode_value(command).map_err(|error| CommandError::Failed {
             cause: format!("it cannot be encoded: {error}"),
         })?;
-        if command.len() > COMMAND_BYTES_MAX {
-            return Err(CommandError::TooLarge {
-                bytes: command.len(),
-            });
+        match (command.len(), self.executor.options.command_bytes_max) {
+            (bytes, max) if bytes <= max => {}
+            (bytes, COMMAND_BYTES_MAX) => return Err(CommandError::TooLarge { bytes }),
+            (bytes, max) => return Err(CommandError::OverLimit { bytes, max }),
         }
         let (limit, since) = (self.executor.options.timeout, 0);
         let ended = timeout(limit, self.retry(Request { id, since, command }, attempts)).await;
@@ -206,7 +240,10 @@ where
         let store = &self.executor.store;
         loop {
             if !attempts.is_in_doubt {
-                request.since = store.view().version().get();
+                request.since = attempts
+                    .since
+                    .unwrap_or_else(|| store.view().version())
+                    .get();
             }
             attempts.is_running = true;
             let answer = self.attempt(&request).await;
@@ -240,11 +277,18 @@ where
                 Answer::TooMuch(Excess::Changes { changes, max }) => {
                     return Err(CommandError::TooManyChanges { changes, max });
                 }
+                Answer::TooMuch(Excess::Reply { size, max }) => {
+                    return Err(CommandError::ReplyTooLarge { bytes: size, max });
+                }
                 Answer::Failed(cause) => return Err(CommandError::Failed { cause }),
                 Answer::Unavailable(what) => return Err(unavailable::<C>(&request, what)),
                 Answer::Forgotten if attempts.is_in_doubt => {
                     let what = "its receipt may be gone; read the state before you retry, and keep more receipts";
                     return Err(CommandError::Unknown(what.to_owned()));
+                }
+                Answer::Forgotten if attempts.since.is_some() => {
+                    let version = store.view().version().get();
+                    return Err(CommandError::ReceiptExpired { version });
                 }
                 Answer::Forgotten => {
                     "this member is behind the oldest receipt; keep more receipts".to_owned()

@@ -47,7 +47,8 @@ where
         let command = decode_value::<C>(&request.command);
         let apply = |tx: &mut WriteTx<'_, C::Schema>, sorted| {
             let command = command.as_ref().map_err(|cause| not_known(cause))?;
-            caught(|| apply(command, tx, sorted)).map_err(Answer::Failed)
+            caught(|| Ok(apply(command, tx, sorted, self.options.reply_bytes_max)))
+                .map_err(Answer::Failed)?
         };
         let identity = request.id.as_ref().map(|id| {
             (
@@ -143,17 +144,20 @@ fn apply<C: TypedCommand>(
     command: &C,
     tx: &mut WriteTx<'_, C::Schema>,
     sorted: Option<Fingerprint>,
-) -> Result<Decision, String> {
+    max: usize,
+) -> Result<Decision, Answer> {
     match tx.step(|tx| command.execute(tx)) {
         Ok(reply) => Ok((
-            Outcome::Reply(encode_result::<C::Schema, _>(&reply, "reply", sorted)?),
+            Outcome::Reply(encode_result::<C::Schema, _>(&reply, "reply", sorted, max)?),
             None,
         )),
         Err(error) => {
-            let refusal = error.into_refusal().map_err(|error| text(&error))?;
+            let refusal = error
+                .into_refusal()
+                .map_err(|error| Answer::Failed(text(&error)))?;
             let is_text = TypeId::of::<C::Error>() == TypeId::of::<String>();
             let value =
-                (!is_text).then(|| encode_result::<C::Schema, _>(&refusal, "refusal", sorted));
+                (!is_text).then(|| encode_result::<C::Schema, _>(&refusal, "refusal", sorted, max));
             Ok((
                 Outcome::Refused(text(&refusal)),
                 value.transpose()?.map(Into::into),

@@ -72,6 +72,8 @@ mod refusal;
 
 mod command;
 
+#[doc(hidden)]
+pub mod http_forms;
 mod message;
 
 mod objects_within;

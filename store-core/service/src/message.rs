@@ -56,16 +56,17 @@ pub(crate) enum Answer {
         size: u64,
         quota: u64,
     },
-    /// Not applied, because its changes exceed a limit. For release 0.2.11, it travels as `Failed`, followed by the excess.
+    /// Not applied, because it exceeds a limit. For earlier releases, it travels as `Failed`, followed by the excess.
     #[serde(skip)]
     TooMuch(Excess),
 }
 
-/// The limit of a transaction that a command exceeds.
+/// The limit that a command exceeds.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) enum Excess {
     Bytes { size: usize, max: usize },
     Changes { changes: usize, max: usize },
+    Reply { size: usize, max: usize },
 }
 
 impl Excess {
@@ -73,6 +74,9 @@ impl Excess {
     pub(crate) fn cause(self) -> String {
         match self {
             Self::Bytes { size, max } => AbortReason::TooLarge { size, max }.to_string(),
+            Self::Reply { size, max } => {
+                format!("its reply has {size} bytes; the maximum is {max}")
+            }
             Self::Changes { changes, max } => {
                 AbortReason::TooManyChanges { changes, max }.to_string()
             }
@@ -155,6 +159,7 @@ mod tests {
         let answers = [
             Excess::Bytes { size: 9, max: 8 },
             Excess::Changes { changes: 7, max: 6 },
+            Excess::Reply { size: 5, max: 4 },
         ]
         .map(|excess| {
             let (bytes, cause) = (Answer::TooMuch(excess).encode(), excess.cause());
@@ -165,8 +170,12 @@ mod tests {
             bytes
         });
         assert_eq!(
-            answers.concat(),
+            answers[..2].concat(),
             include_bytes!("../tests/fixtures/excess-answers-1")
+        );
+        assert_eq!(
+            answers[2],
+            include_bytes!("../tests/fixtures/excess-reply-1")
         );
     }
 }

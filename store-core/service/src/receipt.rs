@@ -20,8 +20,6 @@ use crate::result::Notes;
 
 /// Approximate encoded size of a receipt without its ID and outcome.
 const OVERHEAD_BYTES: usize = 128;
-/// A transaction stops deleting receipts after this many bytes, so that it stays short after the limits were lowered.
-const DELETED_BYTES_MAX: u64 = 2 * REPLY_BYTES_MAX as u64;
 
 /// The outcome of a command with a request ID. List it in your `schema!`, and leave its table to [`Commands`](crate::Commands).
 #[derive(Debug, Serialize, Deserialize, Object)]
@@ -118,8 +116,12 @@ impl Receipt {
         let Some(newest) = Self::newest(tx) else {
             return Ok(true);
         };
-        let mut deleted = 0;
-        while deleted < DELETED_BYTES_MAX
+        // A transaction deletes more than it has added, but stays short after the limits were lowered.
+        let (mut deleted, deleted_max) = (
+            0,
+            2 * (newest.end() - newest.offset).max(REPLY_BYTES_MAX as u64),
+        );
+        while deleted < deleted_max
             && let Some(oldest) = Self::oldest(tx).filter(|oldest| oldest.offset < newest.offset)
             && (tx.len::<Self>() > limits.receipts_max
                 || newest.end() - oldest.offset > limits.receipt_bytes_max)

@@ -12,8 +12,8 @@ use crate::store_refusal::StoreRefusal;
 /// The type with which a command refuses a request, usually [`StoreRefusal`] or an enum. The caller gets the value as
 /// [`CommandError::Refused`](crate::CommandError::Refused), on any member and at every retry.
 ///
-/// A refusal is encoded like a reply, and has the same [limit](crate::REPLY_BYTES_MAX). Its text, up to 4 KiB, travels with it for members
-/// that cannot decode it.
+/// A refusal is encoded like a reply, and has the same [limit](crate::CommandOptions::reply_bytes_max). Its text, up to 4 KiB, travels
+/// with it for members that cannot decode it.
 pub trait Refusal:
     Serialize + DeserializeOwned + fmt::Display + fmt::Debug + Send + Sync + 'static
 {

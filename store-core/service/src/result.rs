@@ -11,9 +11,8 @@ use serde::{Deserialize, Serialize};
 use store_core::messagepack::with_stack_for;
 use store_core::{KindDef, Schema};
 
-use crate::command::REPLY_BYTES_MAX;
 use crate::fingerprint::Fingerprint;
-use crate::message::{decode_value, encode, encode_value, split_mark};
+use crate::message::{Answer, Excess, decode_value, encode, encode_value, split_mark};
 use crate::objects_within::converting;
 
 /// What follows a reply or a refusal.
@@ -45,16 +44,16 @@ pub(crate) fn encode_result<S: Schema, T: Serialize + DeserializeOwned + Send>(
     value: &T,
     name: &str,
     sorted: Option<Fingerprint>,
-) -> Result<Vec<u8>, String> {
-    let mut bytes =
-        encode_value(value).map_err(|error| format!("its {name} cannot be encoded: {error}"))?;
-    if bytes.len() > REPLY_BYTES_MAX {
-        return Err(format!(
-            "its {name} has {} bytes; the maximum is {REPLY_BYTES_MAX}",
-            bytes.len()
-        ));
+    max: usize,
+) -> Result<Vec<u8>, Answer> {
+    let mut bytes = encode_value(value)
+        .map_err(|error| Answer::Failed(format!("its {name} cannot be encoded: {error}")))?;
+    let size = bytes.len();
+    if size > max {
+        return Err(Answer::TooMuch(Excess::Reply { size, max }));
     }
-    decode_value::<T>(&bytes).map_err(|error| format!("its {name} cannot be decoded: {error}"))?;
+    decode_value::<T>(&bytes)
+        .map_err(|error| Answer::Failed(format!("its {name} cannot be decoded: {error}")))?;
     let formats = with_stack_for(&bytes, || {
         let formats = RefCell::new(BTreeMap::new());
         // This pass only collects the tables. The one above decides whether the value can be decoded.

@@ -124,9 +124,17 @@ fn call_error(error: CommandError<String>) -> CallError {
         CommandError::TooManyChanges { changes, max } => {
             CallError::Failed(Excess::Changes { changes, max }.cause())
         }
+        CommandError::OverLimit { bytes, max } => {
+            CallError::Failed(format!("it has {bytes} bytes; the maximum is {max}"))
+        }
+        CommandError::ReplyTooLarge { bytes: size, max } => {
+            CallError::Failed(Excess::Reply { size, max }.cause())
+        }
         CommandError::Failed { cause } => CallError::Failed(cause),
         CommandError::Unavailable(what) => CallError::Unavailable(what),
-        error @ CommandError::OverQuota { .. } => CallError::Unavailable(error.to_string()),
+        error @ (CommandError::OverQuota { .. } | CommandError::ReceiptExpired { .. }) => {
+            CallError::Unavailable(error.to_string())
+        }
         CommandError::Unknown(what) => CallError::Unknown(what),
         CommandError::UnreadableReply { cause } => CallError::Unreadable(cause),
     }

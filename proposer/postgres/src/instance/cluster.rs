@@ -161,6 +161,10 @@ impl Cluster for Instance {
         Box::pin(async { reply.await.ok() })
     }
 
+    fn forward_bytes_max(&self) -> Option<usize> {
+        Some(crate::state::mailbox::LETTER_BYTES_MAX)
+    }
+
     fn restore_bytes_max(&self) -> Option<usize> {
         Some(STATE_BYTES_MAX)
     }

@@ -8,7 +8,7 @@ use proposer::{Comparer, ForwardError, Handler};
 use tokio::sync::oneshot;
 
 /// The content of one letter.
-const LETTER_BYTES_MAX: usize = 4 << 20;
+pub(crate) const LETTER_BYTES_MAX: usize = 4 << 20;
 /// A statement takes no further letter once it has this many bytes or letters.
 pub(crate) const BATCH_BYTES: usize = 1 << 20;
 pub(crate) const BATCH_LETTERS: usize = 256;

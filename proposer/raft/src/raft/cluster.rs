@@ -58,6 +58,10 @@ impl<T: Payload> Cluster for Raft<T> {
         Box::pin(async { asked.await.ok()? })
     }
 
+    fn forward_bytes_max(&self) -> Option<usize> {
+        Some(crate::shared::calls::REQUEST_BYTES_MAX)
+    }
+
     fn restore_bytes_max(&self) -> Option<usize> {
         Some(STATE_BYTES_MAX)
     }

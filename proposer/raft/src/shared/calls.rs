@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use crate::base::sync::lock;
 
 /// Maximum size of a request, so that one cannot break the connection of all others.
-const REQUEST_BYTES_MAX: usize = 16 << 20;
+pub(crate) const REQUEST_BYTES_MAX: usize = 16 << 20;
 
 /// Dropping it means [`ForwardError::Lost`].
 pub(crate) type Caller = oneshot::Sender<Result<Vec<u8>, ForwardError>>;

@@ -35,8 +35,6 @@ async fn a_bad_command_fails_alone_and_leaves_nothing() {
         (Increment::Panic, "it panicked: as ordered"),
         (Increment::OfLaterRelease, "the leader cannot decode it"),
         (Increment::Conflict, "object already exists"),
-        (Increment::RefuseWith(REPLY_BYTES_MAX), "its refusal has"),
-        (Increment::Reply(REPLY_BYTES_MAX), "the maximum is 65536"),
     ] {
         let error = commands.send(&id(1), &command).await.unwrap_err();
         assert!(
@@ -92,4 +90,58 @@ fn an_id_has_a_limited_size() {
     let valid = [0, 1, 128, 129].map(|len| "x".repeat(len).parse::<RequestId>().is_ok());
     assert_eq!(valid, [false, true, true, false]);
     assert_ne!(RequestId::random(), RequestId::random());
+}
+
+#[tokio::test]
+async fn the_limits_of_a_command_and_a_reply_are_named_and_can_be_raised() {
+    let (store, mut options) = (store(), CommandOptions::default());
+    let (large, max) = (
+        [
+            Increment::Reply(REPLY_BYTES_MAX),
+            Increment::RefuseWith(REPLY_BYTES_MAX),
+        ],
+        REPLY_BYTES_MAX,
+    );
+    for command in &large {
+        let error = Commands::new(&store)
+            .send(&id(1), command)
+            .await
+            .unwrap_err();
+        assert!(
+            matches!(error, CommandError::ReplyTooLarge { bytes, max: limit } if bytes > max && limit == max),
+            "{error:?}"
+        );
+    }
+    assert_eq!(store.view().version().get(), 0);
+
+    (options.command_bytes_max, options.reply_bytes_max) = (COMMAND_BYTES_MAX + 12, 2 * max);
+    let commands = Commands::with_options(&store, options);
+    assert_eq!(
+        commands.send(&id(1), &large[0]).await.unwrap().value.len(),
+        max
+    );
+    let carry = |more| Increment::Carry("x".repeat(COMMAND_BYTES_MAX + more));
+    commands.send(&id(2), &carry(0)).await.unwrap();
+    let max = COMMAND_BYTES_MAX + 12;
+    assert_eq!(
+        commands.send(&id(3), &carry(1)).await,
+        Err(CommandError::OverLimit {
+            bytes: max + 1,
+            max
+        })
+    );
+}
+
+#[tokio::test]
+async fn a_large_reply_displaces_enough_small_receipts() {
+    let (store, mut options) = (store(), CommandOptions::default());
+    (options.reply_bytes_max, options.receipt_bytes_max) = (500_000, 500_000);
+    let commands = Commands::with_options(&store, options);
+    for bytes in [10_000; 40].into_iter().chain([400_000]) {
+        commands
+            .send(&RequestId::random(), &Increment::Reply(bytes))
+            .await
+            .unwrap();
+    }
+    assert_eq!(store.view().len::<Receipt>(), 10);
 }

@@ -1,0 +1,50 @@
+//! The forms of commands and errors in HTTP. `store-inspect` writes them and `store-client` reads them, so they cannot disagree.
+
+use serde::{Deserialize, Serialize};
+
+/// A command's request ID follows this.
+pub const PATH: &str = "/requests/";
+/// The header with a version from before the first attempt that may have applied a command.
+pub const SINCE: &str = "statehouse-since";
+/// The media type of a [`Problem`].
+pub const PROBLEM: &str = "application/problem+json";
+
+/// The answer to an applied command.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Reply<V> {
+    pub value: V,
+    /// As `VERSION@EPOCH`.
+    pub position: String,
+}
+
+/// Problem details, as in RFC 9457. Their `type` is the default, `about:blank`, so `title` is the phrase of the status.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Problem<R> {
+    pub title: String,
+    pub status: u16,
+    pub detail: String,
+    pub code: String,
+    /// A client decides by this field, so it needs no list of the codes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<Outcome>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<R>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub size: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max: Option<u64>,
+    /// A newer value for [`SINCE`], if the client's value is too old.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<u64>,
+}
+
+/// What one request has done with its command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    Applied,
+    Refused,
+    NotApplied,
+    #[serde(other)]
+    Unknown,
+}

@@ -3,42 +3,77 @@
 use std::error::Error;
 use std::fmt;
 
-use axum::http::StatusCode;
-use axum::http::header::X_CONTENT_TYPE_OPTIONS;
+use axum::extract::Request;
+use axum::http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, VARY, X_CONTENT_TYPE_OPTIONS};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use serde_json::value::{RawValue, to_raw_value};
 use store_core::{PageError, ViewError};
-use store_service::{CommandError, InvalidRequestId, Refusal};
+use store_service::http_forms::{Outcome, PROBLEM, Problem};
+use store_service::{COMMAND_BYTES_MAX, CommandError, InvalidRequestId, Refusal};
 
-/// The error of a handler: a status, with a plain text for the client.
+/// The codes that several errors share. Clients match on all codes, so none may change.
+pub(crate) const BAD_REQUEST: &str = "bad-request";
+pub(crate) const COMMAND_TOO_LARGE: &str = "command-too-large";
+pub(crate) const FAILED: &str = "failed";
+pub(crate) const UNREADABLE_REPLY: &str = "unreadable-reply";
+const UNAVAILABLE: &str = "unavailable";
+
+/// The error of a handler: a status, with a plain text for the client. Behind [`problem_details`], a client can ask for JSON instead.
 ///
 /// `?` converts the errors of [commands](CommandError::http_status), request IDs, pages and `Store::view_latest`. The cause
 /// of a status 503 can name directories and the addresses of members, so it is only logged, with `tracing`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct HttpError {
     status: StatusCode,
-    text: String,
+    problem: Box<Problem<Box<RawValue>>>,
 }
 
 impl HttpError {
-    /// Returns an error with this status and text.
+    /// Returns an error with this status and text, and the code `other`.
     pub fn new(status: StatusCode, text: impl fmt::Display) -> Self {
-        let text = text.to_string();
-        Self { status, text }
+        Self::coded(status, "other", text)
+    }
+
+    pub(crate) fn coded(status: StatusCode, code: &str, text: impl fmt::Display) -> Self {
+        let problem = Box::new(Problem {
+            title: status.canonical_reason().unwrap_or("Error").to_owned(),
+            status: status.as_u16(),
+            detail: text.to_string(),
+            code: code.to_owned(),
+            ..Problem::default()
+        });
+        Self { status, problem }
+    }
+
+    pub(crate) fn with_outcome(mut self, outcome: Outcome) -> Self {
+        self.problem.outcome = Some(outcome);
+        self
     }
 
     pub(crate) fn bad_request(text: impl fmt::Display) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, text)
+        Self::coded(StatusCode::BAD_REQUEST, BAD_REQUEST, text)
     }
 
     pub(crate) fn unavailable() -> Self {
         let text = "cannot read the newest state: try again, or ask another member";
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, text)
+        Self::coded(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE, text)
     }
 }
 
+/// Compares the status and the text.
+impl PartialEq for HttpError {
+    fn eq(&self, other: &Self) -> bool {
+        self.status == other.status && self.problem.detail == other.problem.detail
+    }
+}
+
+impl Eq for HttpError {}
+
 impl fmt::Display for HttpError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.status, self.text)
+        write!(f, "{}: {}", self.status, self.problem.detail)
     }
 }
 
@@ -46,29 +81,118 @@ impl Error for HttpError {}
 
 impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
-        (
-            self.status,
-            [(X_CONTENT_TYPE_OPTIONS, "nosniff")],
-            self.text,
-        )
-            .into_response()
+        let text = self.problem.detail.clone();
+        let mut response =
+            (self.status, [(X_CONTENT_TYPE_OPTIONS, "nosniff")], text).into_response();
+        response.extensions_mut().insert(self);
+        response
     }
+}
+
+/// A middleware that sends each [`HttpError`] as [problem details](crate#errors), if the client asks for JSON.
+///
+/// Add it after your routes, and before any layer that changes bodies: `routes.layer(axum::middleware::from_fn(problem_details))`.
+pub async fn problem_details(request: Request, next: Next) -> Response {
+    let wants_json = wants_json(request.headers());
+    negotiate(next.run(request).await, wants_json)
+}
+
+/// Whether `Accept` names a JSON type with a weight above zero. A wildcard does not count.
+pub(crate) fn wants_json(headers: &HeaderMap) -> bool {
+    let values = headers
+        .get_all(ACCEPT)
+        .iter()
+        .filter_map(|it| it.to_str().ok());
+    values
+        .flat_map(|value| value.split(','))
+        .map(str::to_ascii_lowercase)
+        .any(|range| {
+            let mut parts = range.split(';').map(str::trim);
+            let is_zero = |part: &str| {
+                part.strip_prefix("q=")
+                    .is_some_and(|weight| weight.parse() == Ok(0.0))
+            };
+            matches!(parts.next(), Some("application/json" | PROBLEM)) && !parts.any(is_zero)
+        })
+}
+
+/// Gives the response of an error its final form. Other responses stay as they are.
+pub(crate) fn negotiate(mut response: Response, wants_json: bool) -> Response {
+    let Some(error) = response.extensions_mut().remove::<HttpError>() else {
+        return response;
+    };
+    let headers = response.headers_mut();
+    headers.append(VARY, ACCEPT.into());
+    if wants_json {
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(PROBLEM));
+        headers.remove(CONTENT_LENGTH);
+        let json =
+            serde_json::to_vec(&error.problem).expect("a problem has only numbers, text and JSON");
+        *response.body_mut() = json.into();
+    }
+    response
 }
 
 /// A refusal whose number is no HTTP status gets status 500.
 impl<E: Refusal> From<CommandError<E>> for HttpError {
     fn from(error: CommandError<E>) -> Self {
+        use CommandError as Cause;
+        use Outcome::{Applied, NotApplied, Refused, Unknown};
+
         let status = StatusCode::from_u16(error.http_status());
         let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let text = match error {
-            CommandError::Unavailable(_) => "the command was not applied: try again",
-            CommandError::Unknown(_) => {
-                "it is not known whether the command was applied: try again with the same request ID"
-            }
-            _ => return Self::new(status, error),
+        let shown = |code, outcome| Self::coded(status, code, &error).with_outcome(outcome);
+        let logged = |code, outcome, text: &str| {
+            tracing::warn!("{error}");
+            Self::coded(status, code, text).with_outcome(outcome)
         };
-        tracing::warn!("{error}");
-        Self::new(status, text)
+        let excess = |code, size, max| {
+            let mut excess = shown(code, NotApplied);
+            (excess.problem.size, excess.problem.max) = (Some(size), Some(max));
+            excess
+        };
+        match error {
+            Cause::Refused(ref refusal) if let Ok(json) = to_raw_value(refusal) => {
+                let mut refused = shown("refused", Refused);
+                refused.problem.refusal = Some(json);
+                refused
+            }
+            Cause::ReceiptExpired { version } => {
+                let mut expired = shown("receipt-expired", NotApplied);
+                expired.problem.since = Some(version);
+                expired
+            }
+            Cause::Refused(_) | Cause::UnreadableRefusal { .. } => {
+                shown("unreadable-refusal", NotApplied)
+            }
+            Cause::UnreadableReply { .. } => shown(UNREADABLE_REPLY, Applied),
+            Cause::IdReused => shown("id-reused", NotApplied),
+            Cause::Failed { .. } => shown(FAILED, NotApplied),
+            Cause::TooLarge { bytes } => {
+                excess(COMMAND_TOO_LARGE, bytes as u64, COMMAND_BYTES_MAX as u64)
+            }
+            Cause::OverLimit { bytes, max } => excess(COMMAND_TOO_LARGE, bytes as u64, max as u64),
+            Cause::ReplyTooLarge { bytes, max } => {
+                excess("reply-too-large", bytes as u64, max as u64)
+            }
+            Cause::ChangesTooLarge { bytes, max } => {
+                excess("changes-too-large", bytes as u64, max as u64)
+            }
+            Cause::TooManyChanges { changes, max } => {
+                excess("too-many-changes", changes as u64, max as u64)
+            }
+            Cause::OverQuota { size, quota } => excess("over-quota", size, quota),
+            Cause::Unavailable(_) => logged(
+                UNAVAILABLE,
+                NotApplied,
+                "the command was not applied: try again",
+            ),
+            _ => logged(
+                "unknown",
+                Unknown,
+                "it is not known whether the command was applied: try again with the same request ID",
+            ),
+        }
     }
 }
 
@@ -80,12 +204,14 @@ impl From<InvalidRequestId> for HttpError {
 
 impl From<PageError> for HttpError {
     fn from(error: PageError) -> Self {
-        let status = match error {
-            PageError::NoState => StatusCode::SERVICE_UNAVAILABLE,
-            PageError::Limited | PageError::IndexOrder { .. } => StatusCode::INTERNAL_SERVER_ERROR,
-            _ => StatusCode::BAD_REQUEST,
+        let (status, code) = match error {
+            PageError::NoState => (StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE),
+            PageError::Limited | PageError::IndexOrder { .. } => {
+                (StatusCode::INTERNAL_SERVER_ERROR, FAILED)
+            }
+            _ => (StatusCode::BAD_REQUEST, BAD_REQUEST),
         };
-        Self::new(status, error)
+        Self::coded(status, code, error)
     }
 }
 
@@ -93,7 +219,7 @@ impl From<ViewError> for HttpError {
     fn from(error: ViewError) -> Self {
         if error.is_read_replica {
             let text = "a read replica serves no streams or pages, because it cannot confirm that it is current; ask the original store";
-            return Self::new(StatusCode::NOT_IMPLEMENTED, text);
+            return Self::coded(StatusCode::NOT_IMPLEMENTED, "read-replica", text);
         }
         tracing::warn!("{error}");
         Self::unavailable()

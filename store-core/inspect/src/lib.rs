@@ -38,13 +38,15 @@ mod mirror;
 mod page;
 mod query;
 
+mod command_route;
 mod feed;
 mod probes;
 mod routes;
 
 mod inspector;
 
-pub use error::HttpError;
+pub use command_route::{command_route, serve_command};
+pub use error::{HttpError, problem_details};
 pub use feed::Feed;
 pub use inspector::Inspector;
 pub use metrics::Metrics;

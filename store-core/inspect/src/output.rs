@@ -6,7 +6,7 @@ use axum::response::{IntoResponse as _, Response};
 use serde::Serialize;
 use store_core::Object;
 
-use crate::error::HttpError;
+use crate::error::{FAILED, HttpError};
 
 /// Returns the JSON of what clients may see of an object.
 pub(crate) type Show<O> = dyn Fn(&O) -> Result<String, HttpError> + Send + Sync;
@@ -17,7 +17,7 @@ pub(crate) fn json<O: Object>(object: &O, shown: &impl Serialize) -> Result<Stri
         let (table, key) = (O::TABLE, object.key());
         let text =
             format!("an object of table `{table}` has no JSON form: {error}; its key is {key:?}");
-        HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, text)
+        HttpError::coded(StatusCode::INTERNAL_SERVER_ERROR, FAILED, text)
     })
 }
 

@@ -1,0 +1,103 @@
+//! Commands over HTTP, in the form that `store-client` sends.
+
+use axum::extract::rejection::{JsonRejection, PathRejection};
+use axum::extract::{DefaultBodyLimit, Path};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::{MethodFilter, on};
+use axum::{Json, Router};
+use serde::Deserialize;
+use store_core::{Kind, Version};
+use store_service::http_forms::{Outcome, PATH, Reply, SINCE};
+use store_service::{Commands, Receipt, RequestId, TypedCommand};
+
+use crate::error::{
+    BAD_REQUEST, COMMAND_TOO_LARGE, HttpError, UNREADABLE_REPLY, negotiate, wants_json,
+};
+use crate::output;
+
+/// The body may be this many times as large as the encoded command. In a JSON list, a byte takes up to four.
+const JSON_FACTOR: usize = 4;
+
+/// It has a name, because the route may be nested below other parameters.
+#[derive(Deserialize)]
+struct Parameters {
+    request_id: RequestId,
+}
+
+/// Returns the [route for commands](crate#commands), `POST /requests/ID`. Merge it into your routes, and add your authentication.
+pub fn command_route<C: TypedCommand>(commands: Commands<C>) -> Router
+where
+    Receipt: Kind<C::Schema>,
+{
+    let max = commands
+        .options()
+        .command_bytes_max
+        .saturating_mul(JSON_FACTOR);
+    let handler = move |path: Result<Path<Parameters>, PathRejection>,
+                        headers: HeaderMap,
+                        body: Result<Json<C>, JsonRejection>| async move {
+        let error = match (path, body) {
+            (Ok(path), Ok(command)) => {
+                return serve_command(&commands, &path.request_id, &command, &headers).await;
+            }
+            (Err(rejection), _) => HttpError::bad_request(rejection.body_text()),
+            (_, Err(rejection)) => bad_body(&rejection, max),
+        };
+        negotiate(error.into_response(), wants_json(&headers))
+    };
+    let route =
+        on(MethodFilter::POST.or(MethodFilter::PUT), handler).layer(DefaultBodyLimit::max(max));
+    Router::new().route(&format!("{PATH}{{request_id}}"), route)
+}
+
+/// Runs a command, and answers like [`command_route`]. Call it from your own handler of `POST …/requests/{id}`, if that must add the
+/// client's identity to the ID or to the command. `headers` are those of the request.
+pub async fn serve_command<C: TypedCommand>(
+    commands: &Commands<C>,
+    id: &RequestId,
+    command: &C,
+    headers: &HeaderMap,
+) -> Response
+where
+    Receipt: Kind<C::Schema>,
+{
+    let result = async {
+        let done = commands.send_since(id, command, since(headers)?).await?;
+        let (position, value) = (done.position().to_string(), done.value);
+        reply(serde_json::to_vec(&Reply { value, position }))
+    };
+    negotiate(result.await.into_response(), wants_json(headers))
+}
+
+fn since(headers: &HeaderMap) -> Result<Option<Version>, HttpError> {
+    let Some(value) = headers.get(SINCE) else {
+        return Ok(None);
+    };
+    let version = value.to_str().ok().and_then(|text| text.parse().ok());
+    let version = version.ok_or_else(|| {
+        HttpError::bad_request(format!("the header `{SINCE}` must be a version, such as 0"))
+    })?;
+    Ok(Some(Version::new(version)))
+}
+
+fn bad_body(rejection: &JsonRejection, max: usize) -> HttpError {
+    match rejection.status() {
+        status @ StatusCode::PAYLOAD_TOO_LARGE => HttpError::coded(
+            status,
+            COMMAND_TOO_LARGE,
+            format!("the command has more than {max} bytes of JSON; split it"),
+        ),
+        status => HttpError::coded(status, BAD_REQUEST, rejection.body_text()),
+    }
+}
+
+fn reply(json: serde_json::Result<Vec<u8>>) -> Result<Response, HttpError> {
+    let json = json.map_err(|error| {
+        let text = "the command was applied, but its reply has no JSON form";
+        tracing::warn!("{text}: {error}");
+        HttpError::coded(StatusCode::INTERNAL_SERVER_ERROR, UNREADABLE_REPLY, text)
+            .with_outcome(Outcome::Applied)
+    })?;
+    Ok(output::response("application/json", json.into()))
+}

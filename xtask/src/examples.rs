@@ -7,8 +7,8 @@ use anyhow::{Result, ensure};
 use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
 
-/// The examples that run until they are killed. Their own tests run them.
-const ENDLESS: [&str; 4] = ["embedded", "jobs", "kubernetes", "live_list"];
+/// The examples that run until they are killed.
+const ENDLESS: [&str; 5] = ["embedded", "jobs", "jobs_worker", "kubernetes", "live_list"];
 
 /// Runs all examples.
 ///

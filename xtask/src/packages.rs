@@ -17,11 +17,12 @@ use crate::workspace::{self, Metadata, root};
 /// The generic crates that other projects take, each before those that depend on it.
 const GENERIC: [&str; 4] = ["watch-queue", "proposer", "store-derive", "store-core"];
 /// The crate that combines the generic ones, after those that its features add.
-const COMBINED: [&str; 6] = [
+const COMBINED: [&str; 7] = [
     "proposer-postgres",
     "proposer-raft",
     "store-cli",
     "store-service",
+    "store-client",
     "store-inspect",
     ONE_CRATE,
 ];
@@ -205,7 +206,7 @@ path = "../src/bin/statehouse.rs"
 
 [dependencies]
 serde = { version = "1", features = ["derive"] }
-statehouse = { version = "*", features = ["cli", "inspect", "postgres", "raft", "service"] }
+statehouse = { version = "*", features = ["cli", "client", "inspect", "postgres", "raft", "service"] }
 "#;
 
 fn write(file: &str, text: &str) -> Result<()> {

@@ -6,7 +6,8 @@ pub(crate) const PROGRAMS: [&str; 9] = [
 ];
 
 /// Modules of the programs whose other tests mostly wait for timeouts.
-pub(crate) const MODULES: [(&str, &str); 6] = [
+pub(crate) const MODULES: [(&str, &str); 7] = [
+    ("client", "faults"),
     ("postgres", "faults"),
     ("raft", "damage"),
     ("raft", "disk_use"),

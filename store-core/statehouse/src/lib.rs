@@ -29,6 +29,8 @@
 //! [`Store::follow`]: Store::follow
 //! [`TestCluster`]: raft::testing::TestCluster
 //! [`cli`]: cli
+//! [`client`]: client
+//! [`store-client`]: crate::client
 //! [`inspect`]: inspect
 //! [`postgres`]: postgres
 //! [`prelude`]: prelude
@@ -53,6 +55,7 @@
 #![cfg_attr(
     not(all(
         feature = "cli",
+        feature = "client",
         feature = "inspect",
         feature = "postgres",
         feature = "raft"
@@ -93,7 +96,7 @@ pub mod kubernetes {}
 /// [Running in Kubernetes]: crate::kubernetes
 /// [ports]: crate::kubernetes#ports
 /// [hourly job]: crate::kubernetes#backups
-/// [restore]: crate::kubernetes#restoring
+/// [restore]: crate::operating#restoring
 /// [alerts]: crate::kubernetes#alerts
 /// [reference]: crate::postgres
 /// [URL]: crate::postgres#the-url
@@ -131,6 +134,11 @@ pub use proposer_raft as raft;
 #[cfg(feature = "cli")]
 #[doc(inline)]
 pub use store_cli as cli;
+/// Commands, mirrors and pages from another process. Needs the feature `client`.
+///
+#[cfg(feature = "client")]
+#[doc(inline)]
+pub use store_client as client;
 /// Queries over HTTP, a live page, probes and metrics. Needs the feature `inspect`.
 ///
 #[cfg(feature = "inspect")]

@@ -15,7 +15,7 @@ const EXCERPTS: &[(&str, &str)] = &[
     ("store-core/service/guides/operator.md", OPERATOR),
     (
         "store-core/statehouse/README.md",
-        "store-core/statehouse/examples/jobs/",
+        "store-core/statehouse/examples/jobs",
     ),
 ];
 const EMBEDDED: &str = "controlapi/core/examples/embedded/";

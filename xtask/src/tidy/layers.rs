@@ -19,6 +19,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("proposer-postgres", &["proposer"]),
     ("proposer-raft", &["proposer"]),
     ("store-service", &["proposer", "store-core"]),
+    ("store-client", &["store-core", "store-service"]),
     (
         "store-inspect",
         &["proposer", "store-core", "store-service"],
@@ -36,6 +37,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "statehouse",
         &[
             "store-cli",
+            "store-client",
             "proposer",
             "proposer-postgres",
             "proposer-raft",
@@ -190,6 +192,10 @@ const IN_TESTS: &[(&str, &[&str])] = &[
     ("control-core", &["orchestrator"]),
     ("control-import", &["proposer"]),
     ("store-cli", &["proposer-testing"]),
+    (
+        "store-client",
+        &["proposer", "proposer-testing", "statehouse"],
+    ),
     ("statehouse", &["proposer-testing"]),
     ("controlapi", &["control-testing", "store-cli"]),
     (
@@ -260,6 +266,7 @@ const RESTRICTIONS: &[Restriction] = &[
             // Only with their features; `cargo xtask ci packages` checks that.
             "statehouse",
             "store-cli",
+            "store-client",
         ],
         in_tests: true,
         indirect: false,

@@ -102,6 +102,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         schema_histories()?,
         commands()?,
         postgres()?,
+        clients()?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
         cluster_events()?,
         operator()?,
@@ -122,8 +123,8 @@ pub(super) const RELEASE: &str = "--release --package controlapi";
 const SIMULATION: &str = "simulation::";
 /// Part of the name of each test that simulates a power loss.
 const POWER_LOSS: &str = "power_loss";
-/// The module that gives the log in `PostgreSQL` seeded faults.
-const POSTGRES_FAULTS: &str = "faults";
+/// The modules that give the log in `PostgreSQL` and the client seeded faults.
+const FAULTS: &str = "faults";
 
 /// Without `--nocapture`, a simulation that ends its stuck process would lose the line with its seed.
 fn tests(build: &str, target: &str, filter: &str) -> Result<CommandLine> {
@@ -190,8 +191,17 @@ pub(super) fn commands() -> Result<Check> {
 }
 
 pub(super) fn postgres() -> Result<Check> {
-    let command = tests(DEBUG, "--test postgres", &format!("{POSTGRES_FAULTS}::"))?;
+    let command = tests(DEBUG, "--test postgres", &format!("{FAULTS}::"))?;
     Ok(Check::new("postgres", Unit::Seed, 2, [command]))
+}
+
+fn clients() -> Result<Check> {
+    let command = tests(
+        DEBUG,
+        "--test client",
+        &format!("{FAULTS}:: --include-ignored"),
+    )?;
+    Ok(Check::new("clients", Unit::Seed, 1, [command]))
 }
 
 /// Returns the tests that provoke one fault each, such as those of the fence.
@@ -234,14 +244,14 @@ pub(super) fn sick_machines(build: &str) -> Result<Check> {
     Ok(Check::new("sick machines", Unit::Once, 0, commands))
 }
 
-/// Returns the small simulations and the property tests. The large simulations, the power losses and `PostgreSQL` have rows of their own.
+/// Returns the small simulations and the property tests. The large simulations, the power losses and the faults have rows of their own.
 fn other_seeded_tests() -> Result<Check> {
     let programs = whole_programs();
     let mut commands = vec![CommandLine::parse(&format!(
         "cargo test {DEBUG} {programs} -- --skip {SIMULATION} --skip {POWER_LOSS}"
     ))?];
     for (program, module) in seeded::MODULES {
-        if ![POWER_LOSS, POSTGRES_FAULTS].contains(&module) {
+        if ![POWER_LOSS, FAULTS].contains(&module) {
             let filter = format!("{module}:: --include-ignored");
             commands.push(tests(DEBUG, &format!("--test {program}"), &filter)?);
         }

@@ -1,0 +1,143 @@
+//! Sends one request, and reads its answer within a limit. The answer may come from a proxy, so its type counts as well as its status.
+
+use reqwest::header::{ACCEPT, CONTENT_TYPE};
+use reqwest::{RequestBuilder, Response};
+use serde_json::value::RawValue;
+use store_service::http_forms::{PROBLEM, Problem};
+
+use crate::client::Client;
+use crate::error::{ClientError, place, printable};
+
+pub(crate) const JSON: &str = "application/json";
+
+/// The statuses with which servers and proxies turn a request down without working on it.
+const REJECTIONS: [u16; 17] = [
+    301, 302, 307, 308, 400, 401, 403, 404, 405, 406, 407, 411, 413, 414, 415, 422, 431,
+];
+const TOO_MANY_REQUESTS: u16 = 429;
+
+/// An attempt that has failed.
+pub(crate) struct Failed {
+    pub(crate) error: ClientError,
+    /// The service's own account, if it has given one.
+    pub(crate) problem: Option<Box<Problem<Box<RawValue>>>>,
+    pub(crate) may_have_run: bool,
+    pub(crate) prospect: Prospect,
+}
+
+/// What may help after a failure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Prospect {
+    Waiting,
+    /// Another server may run another release.
+    AnotherServer,
+    Nothing,
+}
+
+impl From<ClientError> for Failed {
+    fn from(error: ClientError) -> Self {
+        let prospect = match error {
+            ClientError::Connection(_) => Prospect::Waiting,
+            _ => Prospect::Nothing,
+        };
+        Self {
+            error,
+            problem: None,
+            may_have_run: true,
+            prospect,
+        }
+    }
+}
+
+impl From<reqwest::Error> for Failed {
+    fn from(error: reqwest::Error) -> Self {
+        let may_have_run = !(error.is_connect() || error.is_builder());
+        Self {
+            may_have_run,
+            ..ClientError::connection(error).into()
+        }
+    }
+}
+
+impl Client {
+    /// Returns the body of a successful answer.
+    pub(crate) async fn read_json(&self, request: RequestBuilder) -> Result<Vec<u8>, Failed> {
+        let response = self.open(request, JSON).await?;
+        Ok(self.read_body(response).await?)
+    }
+
+    /// Returns an answer that has status 200 and the `expected` media type.
+    pub(crate) async fn open(
+        &self,
+        request: RequestBuilder,
+        expected: &str,
+    ) -> Result<Response, Failed> {
+        let response = request
+            .header(ACCEPT, format!("{expected}, {PROBLEM}"))
+            .send()
+            .await?;
+        let kind = response
+            .headers()
+            .get(CONTENT_TYPE)
+            .and_then(|it| it.to_str().ok()?.split(';').next());
+        let (status, kind) = (
+            response.status().as_u16(),
+            kind.unwrap_or_default().trim().to_ascii_lowercase(),
+        );
+        if status == 200 && kind == expected {
+            return Ok(response);
+        }
+        let (url, phrase) = (place(response.url()), response.status().canonical_reason());
+        let (mut problem, mut detail) = (
+            None::<Box<Problem<_>>>,
+            phrase.unwrap_or("unknown").to_owned(),
+        );
+        match &*kind {
+            PROBLEM => problem = serde_json::from_slice(&self.read_body(response).await?).ok(),
+            _ if status == 200 => {
+                detail = format!(
+                    "its content is `{kind}`, and not `{expected}`; check the path and the proxy"
+                )
+            }
+            "text/plain" => {
+                detail = String::from_utf8_lossy(&self.read_body(response).await?).into_owned()
+            }
+            _ => {}
+        }
+        let is_rejected = REJECTIONS.contains(&status);
+        let prospect = match (status, &problem) {
+            (503 | TOO_MANY_REQUESTS, _) => Prospect::Waiting,
+            (_, Some(problem)) if problem.outcome.is_some() => Prospect::Nothing,
+            (_, None) if !is_rejected => Prospect::Waiting,
+            _ => Prospect::AnotherServer,
+        };
+        let code = problem.as_ref().map(|it| printable(&it.code));
+        let detail = printable(problem.as_ref().map_or(&detail, |it| &it.detail));
+        Err(Failed {
+            error: ClientError::Status {
+                url,
+                status,
+                code,
+                detail,
+            },
+            problem,
+            may_have_run: !is_rejected && status != TOO_MANY_REQUESTS,
+            prospect,
+        })
+    }
+
+    async fn read_body(&self, mut response: Response) -> Result<Vec<u8>, ClientError> {
+        let (mut body, option, max) = (
+            Vec::new(),
+            "reply_bytes_max",
+            self.0.options.reply_bytes_max,
+        );
+        while let Some(piece) = response.chunk().await.map_err(ClientError::connection)? {
+            if body.len() + piece.len() > max {
+                return Err(ClientError::TooLarge { option, max });
+            }
+            body.extend_from_slice(&piece);
+        }
+        Ok(body)
+    }
+}

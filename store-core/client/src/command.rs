@@ -1,0 +1,200 @@
+//! Sends a command until its outcome is known, or no retry is safe.
+//!
+//! Receipts expire by their number, so no clock can tell whether a retry is safe. Instead, each attempt names a version from before the first
+//! attempt that may have run. The leader runs the command only if it still has all receipts from after that version. That also stops an
+//! attempt that the network has held back.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::header::CONTENT_TYPE;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
+use store_core::{Committed, Position};
+use store_service::http_forms::{Outcome, PATH, Reply, SINCE};
+use store_service::{RequestId, TypedCommand};
+
+use crate::answer::{JSON, Prospect};
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::retry::Retry;
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+
+/// A command as its client sees it. Each [`TypedCommand`] is one. Implement it if your agent does not share the server's code.
+pub trait RemoteCommand: Serialize + Sync {
+    /// What an applied command returns.
+    type Reply: DeserializeOwned;
+    /// The type with which the command refuses.
+    type Refusal: DeserializeOwned;
+}
+
+impl<C: TypedCommand> RemoteCommand for C {
+    type Reply = C::Reply;
+    type Refusal = C::Error;
+}
+
+/// Why a command has no reply, by what has become of it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SendError<E> {
+    /// The command has refused the request, and changed nothing.
+    #[error("{0}")]
+    Refused(E),
+    /// This call has certainly not applied the command, and never will.
+    #[error("the command was not applied: {0}")]
+    NotApplied(ClientError),
+    /// The command may have been applied, or may still be.
+    #[error("it is not known whether the command was applied: {0}")]
+    Unknown(ClientError),
+    /// The command was applied, but its reply does not fit the type.
+    #[error("the command was applied, but its reply is unreadable: {0}")]
+    UnreadableReply(ClientError),
+}
+
+/// The JSON of a reply with its position, or that of a refusal with its text.
+enum Decision {
+    Applied(Box<RawValue>, Position),
+    Refused(Box<RawValue>, ClientError),
+}
+
+impl Client {
+    /// Applies a command **exactly once**, and returns its reply with its version. The server must mount `command_route`.
+    ///
+    /// It retries with the same ID, on all servers, until the [timeout](crate::ClientOptions::timeout). These retries are always safe. A
+    /// later call with the same ID gets the first reply only while the server keeps the receipt.
+    ///
+    /// # Errors
+    /// [`SendError`] says whether the command was applied.
+    ///
+    /// # Cancel safety
+    /// After the future is dropped, the command may still be applied.
+    pub async fn send<C: RemoteCommand>(
+        &self,
+        id: &RequestId,
+        command: &C,
+    ) -> Result<Committed<C::Reply>, SendError<C::Refusal>> {
+        let json = serde_json::to_vec(command);
+        let json = json.map_err(|error| {
+            SendError::NotApplied(ClientError::Invalid(format!(
+                "it has no JSON form: {error}"
+            )))
+        })?;
+        match self.decide(id, json).await {
+            Ok(Decision::Applied(json, Position { epoch, version })) => {
+                match serde_json::from_str(json.get()) {
+                    Ok(value) => Ok(Committed {
+                        value,
+                        version,
+                        epoch,
+                    }),
+                    Err(error) => Err(SendError::UnreadableReply(ClientError::undecodable(
+                        "it", error,
+                    ))),
+                }
+            }
+            // A refusal of a newer release still has its text.
+            Ok(Decision::Refused(json, text)) => Err(serde_json::from_str(json.get())
+                .map_or(SendError::NotApplied(text), SendError::Refused)),
+            Err((Outcome::Applied, error)) => Err(SendError::UnreadableReply(error)),
+            Err((Outcome::Unknown, error)) => Err(SendError::Unknown(error)),
+            Err((Outcome::NotApplied | Outcome::Refused, error)) => {
+                Err(SendError::NotApplied(error))
+            }
+        }
+    }
+
+    async fn decide(
+        &self,
+        id: &RequestId,
+        json: Vec<u8>,
+    ) -> Result<Decision, (Outcome, ClientError)> {
+        let (mut retry, mut since, mut outcome) = (
+            Retry::new(self),
+            self.0.version.load(Relaxed),
+            Outcome::NotApplied,
+        );
+        let path = path(id).map_err(|error| (outcome, error))?;
+        let mut may_hurry = true;
+        loop {
+            // A proxy may repeat a PUT on another server, and would then hide the attempt that has run.
+            let request = self
+                .0
+                .http
+                .post(retry.url(&path).map_err(|error| (outcome, error))?);
+            let request = request
+                .header(CONTENT_TYPE, JSON)
+                .header(SINCE, since)
+                .timeout(retry.timeout());
+            let mut failed = match self.read_json(request.body(json.clone())).await {
+                Ok(body) => {
+                    return self
+                        .read_reply(&body)
+                        .map_err(|error| (Outcome::Unknown, error));
+                }
+                Err(failed) => failed,
+            };
+            let problem = failed.problem.unwrap_or_default();
+            match problem.outcome {
+                Some(Outcome::Refused) => {
+                    return Ok(Decision::Refused(
+                        problem.refusal.unwrap_or_default(),
+                        failed.error,
+                    ));
+                }
+                Some(Outcome::Applied) => return Err((Outcome::Applied, failed.error)),
+                Some(Outcome::NotApplied) => {}
+                None if !failed.may_have_run => {}
+                Some(Outcome::Unknown) | None => outcome = Outcome::Unknown,
+            }
+            if let Some(newer) = problem.since
+                && outcome == Outcome::NotApplied
+            {
+                self.0.version.store(newer, Relaxed);
+                (since, failed.prospect) = (newer, Prospect::Waiting);
+                // A new or idle client needs this once. If it happens again, that server lags.
+                if std::mem::take(&mut may_hurry) {
+                    continue;
+                }
+            }
+            if !retry.go_on(failed.prospect).await {
+                return Err((outcome, advise(failed.error)));
+            }
+        }
+    }
+
+    fn read_reply(&self, body: &[u8]) -> Result<Decision, ClientError> {
+        const WHAT: &str = "the answer as one of `command_route`";
+        let reply: Reply<_> =
+            serde_json::from_slice(body).map_err(|error| ClientError::undecodable(WHAT, error))?;
+        let position: Position = reply
+            .position
+            .parse()
+            .map_err(|error| ClientError::undecodable(WHAT, error))?;
+        // Not the maximum, because the versions of a service that was created anew may be lower.
+        self.0.version.store(position.version.get(), Relaxed);
+        Ok(Decision::Applied(reply.value, position))
+    }
+}
+
+fn path(id: &RequestId) -> Result<String, ClientError> {
+    match id.as_str() {
+        "." | ".." => Err(ClientError::Invalid(format!(
+            "a URL cannot contain the request ID `{id}`; choose another"
+        ))),
+        id => Ok(format!("{PATH}{}", utf8_percent_encode(id, ESCAPED))),
+    }
+}
+
+fn advise(mut error: ClientError) -> ClientError {
+    if let ClientError::Status {
+        status: 404 | 405,
+        code: None,
+        detail,
+        ..
+    } = &mut error
+    {
+        detail.push_str("; check the URL, and that the server mounts `command_route`");
+    }
+    error
+}

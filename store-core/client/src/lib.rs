@@ -1,0 +1,35 @@
+//! [tutorial]: crate#in-the-repository
+//! [`store-inspect`]: crate#in-the-repository
+//! [Benchmarks]: crate#in-the-repository
+//!
+#![doc = include_str!("../README.md")]
+//!
+//! # In the repository
+//!
+//! This reference lacks these files, which the repository has:
+//!
+//! - `docs/benchmarks.md`
+//! - `store-core/inspect/README.md`
+//! - `store-core/statehouse/README.md`
+
+// Each module imports only those before it.
+mod error;
+
+mod client;
+
+mod answer;
+
+mod retry;
+
+mod command;
+mod mirror;
+mod pages;
+
+pub use client::{Client, ClientOptions};
+pub use command::{RemoteCommand, SendError};
+pub use error::ClientError;
+pub use mirror::{Mirror, MirrorView};
+#[doc(no_inline)]
+pub use store_core::{Committed, Position, Version};
+#[doc(no_inline)]
+pub use store_service::{RequestId, StoreRefusal};

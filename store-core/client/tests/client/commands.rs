@@ -1,0 +1,202 @@
+//! Commands and their errors, through the ready route.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use proposer_testing::{Flow, PostgresServer, Proxy};
+use statehouse::postgres::{Database, PostgresOptions};
+use statehouse::prelude::*;
+use store_client::{Client, ClientError, SendError, StoreRefusal};
+
+use crate::service::*;
+
+#[tokio::test]
+async fn any_id_gets_its_typed_reply_or_refusal_once() {
+    let store = store();
+    let (port, commands) = serve(&store, keeping(100)).await;
+    let client = Client::new([url(port) + "/below/7/"]).unwrap();
+    for id in ["a", "a/../b?c#d", "%61", "ü \n+", "..."] {
+        let (id, command) = (id.parse().unwrap(), switch(1, 2, 0));
+        assert_eq!(
+            client.send(&id, &command).await.unwrap(),
+            commands.send(&id, &command).await.unwrap()
+        );
+    }
+    let send = async |id: &str| {
+        client
+            .send(&id.parse().unwrap(), &switch(3, 3, 0))
+            .await
+            .unwrap_err()
+    };
+    assert_eq!(
+        send("b").await,
+        SendError::Refused(StoreRefusal::not_found::<Slot>(&3))
+    );
+    assert!(
+        matches!(send("a").await, SendError::NotApplied(ClientError::Status { code: Some(code), .. }) if code == "id-reused")
+    );
+    assert!(matches!(
+        send("..").await,
+        SendError::NotApplied(ClientError::Invalid(_))
+    ));
+    assert_eq!(store.view().len::<Run>(), 5);
+}
+
+#[tokio::test]
+async fn a_lost_answer_is_repeated_only_while_its_receipt_is_kept() {
+    for later_commands in 0..4 {
+        let store = store();
+        let (port, commands) = serve(&store, keeping(3)).await;
+        let proxy = Proxy::new(port, Duration::ZERO);
+        let (client, id, command) = (client(proxy.port()), RequestId::random(), switch(1, 2, 0));
+        proxy.set(Flow::NoAnswers);
+        let (result, ()) = tokio::join!(client.send(&id, &command), async {
+            until(|| store.view().len::<Run>() == 1).await;
+            for _ in 0..later_commands {
+                commands.send(&RequestId::random(), &command).await.unwrap();
+            }
+            proxy.cut();
+            proxy.set(Flow::Open);
+        });
+        match later_commands {
+            ..3 => assert_eq!(result.unwrap().version.get(), 1),
+            _ => assert!(
+                matches!(
+                    result,
+                    Err(SendError::Unknown(ClientError::Status { status: 412, .. }))
+                ),
+                "{result:?}"
+            ),
+        }
+        assert_eq!(store.view().len::<Run>(), 1 + later_commands);
+        // The client's version is now older than all receipts, but no attempt of this call is in doubt.
+        client.send(&RequestId::random(), &command).await.unwrap();
+        assert_eq!(commands.stats().unavailable, 0);
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_is_down_is_passed_over_and_leaves_no_doubt() {
+    // It has the port, but takes no connection.
+    let down = tokio::net::TcpSocket::new_v4().unwrap();
+    down.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let (down, (up, _)) = (
+        down.local_addr().unwrap().port(),
+        serve(&store(), keeping(9)).await,
+    );
+    let (id, command) = (RequestId::random(), switch(1, 2, 0));
+    client_with(&[down, down, up], |_| {})
+        .send(&id, &command)
+        .await
+        .unwrap();
+    let result = client_with(&[down], |it| it.timeout = Duration::from_secs(3))
+        .send(&id, &command)
+        .await;
+    assert!(
+        matches!(
+            result,
+            Err(SendError::NotApplied(ClientError::Connection(_)))
+        ),
+        "{result:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reply_may_be_as_large_as_a_follower_can_receive() {
+    let Some(server) = PostgresServer::start("") else {
+        return;
+    };
+    server.sql("create role jobs login password 'x'; create schema authorization jobs");
+    let (mut log, mut options) = (PostgresOptions::default(), keeping(9));
+    (log.payload_bytes_max, log.lease, log.timeout) = (8 << 20, PATIENCE, PATIENCE);
+    (options.reply_bytes_max, options.timeout) = (usize::MAX, PATIENCE);
+    let database = Database::new(
+        &format!("postgres://jobs:x@127.0.0.1:{}/postgres", server.port()),
+        "jobs",
+    )
+    .unwrap()
+    .options(log);
+    serve(&Store::new(database.create()).unwrap(), options.clone()).await;
+    let (follower, commands) = serve(&Store::new(database.open()).unwrap(), options).await;
+    let send = async |reply_bytes| {
+        client(follower)
+            .send(
+                &RequestId::random(),
+                &Switch {
+                    reply_bytes,
+                    ..switch(1, 2, 0)
+                },
+            )
+            .await
+    };
+    let max = commands.options().reply_bytes_max;
+    assert_eq!(send(max - 5).await.unwrap().value.len(), max - 5);
+    assert_has(
+        &send(max - 4).await.unwrap_err(),
+        "4128769 bytes, and the maximum is 4128768",
+    );
+}
+
+#[tokio::test]
+async fn answers_keep_their_form_and_only_a_client_that_asks_gets_json() {
+    const JSON: &str = "application/json";
+    let (store, mut options) = (store(), keeping(1));
+    options.command_bytes_max = 32;
+    let (base, http) = (
+        url(serve(&store, options).await.0),
+        reqwest::Client::builder().no_proxy().build().unwrap(),
+    );
+    let put = |id: &str, body: String| {
+        http.put(format!("{base}/requests/{id}"))
+            .header("content-type", JSON)
+            .body(body)
+    };
+    let send = |id, command: Switch| put(id, serde_json::to_string(&command).unwrap());
+    let mut shown = String::new();
+    let mut show = async |request: reqwest::RequestBuilder, accept| {
+        let response = request.header("accept", accept).send().await.unwrap();
+        _ = write!(
+            shown,
+            "{} {:?} ",
+            response.status().as_u16(),
+            response.headers()["content-type"]
+        );
+        _ = writeln!(
+            shown,
+            "{}",
+            response
+                .text()
+                .await
+                .unwrap()
+                .replace(&format!("@{}", store.view().epoch()), "@EPOCH")
+        );
+    };
+    show(send("a", switch(1, 2, 0)), JSON).await;
+    for accept in [
+        "*/*",
+        "application/json; q=0.0",
+        "text/html, Application/Problem+JSON;q=0.5",
+    ] {
+        show(send("b", switch(1, 1, 0)), accept).await;
+        show(http.get(format!("{base}/slots?limit=0")), accept).await;
+    }
+    for request in [
+        send("b", switch(1, 2, 0)),
+        send("c", switch(1, 2, 0)).header("statehouse-since", "0"),
+        send("c", switch(1, 2, 0)).header("statehouse-since", "x"),
+        send("c", switch(1, 2, u64::MAX)),
+        send(
+            "c",
+            Switch {
+                reply_bytes: 65_535,
+                ..switch(1, 2, 0)
+            },
+        ),
+        put("c", " ".repeat(129)),
+    ] {
+        show(request, JSON).await;
+    }
+    store.close();
+    show(send("c", switch(1, 2, 0)), JSON).await;
+    assert_eq!(shown, include_str!("../fixtures/answers-1.txt"));
+}

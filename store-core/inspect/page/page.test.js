@@ -31,7 +31,7 @@ async function call(lock, action) {
   });
   const text = await response.text();
   assert(response.ok, text);
-  return Number(text);
+  return JSON.parse(text).value;
 }
 
 test("the lock service: live rows, text, pages and keys", async (context) => {

@@ -42,7 +42,7 @@ pub(crate) struct Job {
     priority: u8,
     payload: String,
     /// Counts the claims. Only the worker with the last one may finish the job.
-    attempt: u32,
+    pub(crate) attempt: u32,
     /// When the delay or the claim ends. A queued job without this time is ready.
     #[index]
     pub(crate) ready_at: Option<SystemTime>,
@@ -70,9 +70,9 @@ pub(crate) enum Action {
 /// Like the timeout of a claim, the delay is in seconds.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Submission {
-    payload: String,
-    priority: u8,
-    delay: u32,
+    pub(crate) payload: String,
+    pub(crate) priority: u8,
+    pub(crate) delay: u32,
 }
 
 #[derive(Debug, Serialize, Deserialize, thiserror::Error)]

@@ -5,9 +5,9 @@ use std::time::Duration;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response, Result};
-use axum::routing::{get, put};
+use axum::routing::{get, post};
 use axum::{Json, Router};
-use statehouse::inspect::{Feed, HttpError, query_page};
+use statehouse::inspect::{Feed, HttpError, query_page, serve_command};
 use statehouse::prelude::*;
 use statehouse::service::expire;
 
@@ -25,7 +25,7 @@ pub(crate) fn start(store: &Store<Tables>) -> Router {
     let commands = Commands::new(store);
     let inspector = Inspector::new(store).commands(&commands).router();
     Router::new()
-        .route("/{tenant}/requests/{id}", put(send).with_state(commands))
+        .route("/{tenant}/requests/{id}", post(send).with_state(commands))
         .route("/{tenant}/jobs", get(list))
         .route("/{tenant}/events", get(events).with_state(Feed::new(store)))
         .route("/ready", get(ready))
@@ -64,16 +64,16 @@ async fn purge(store: Store<Tables>, item: Item<Tenant>) -> Result<Next, Failure
     Ok(next.await?.value)
 }
 
-/// `PUT /TENANT/requests/ID` applies an action once, however often and wherever the client sends it.
+/// `POST /TENANT/requests/ID` applies an action once, however often and wherever the client sends it.
 async fn send(
     State(commands): State<Commands<Request>>,
     Path((tenant, id)): Path<(String, String)>,
+    headers: HeaderMap,
     Json(action): Json<Action>,
-) -> Result<Json<Option<Job>>, HttpError> {
+) -> Result<Response, HttpError> {
     // With the tenant in front, no tenant can use up or repeat the IDs of another.
     let id: RequestId = format!("{tenant:?}{id}").parse()?;
-    let done = commands.send(&id, &Request(tenant, action)).await?;
-    Ok(Json(done.value))
+    Ok(serve_command(&commands, &id, &Request(tenant, action), &headers).await)
 }
 
 /// `GET /ready` fails on a member that has no state yet, so that a load balancer sends it no clients.

@@ -6,13 +6,13 @@ mod play;
 
 use std::time::Duration;
 
+use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, Uri};
 use axum::response::IntoResponse;
-use axum::routing::{get, put};
-use axum::{Json, Router};
+use axum::routing::get;
 use serde::{Deserialize, Serialize};
-use statehouse::inspect::{Feed, HttpError};
+use statehouse::inspect::{Feed, command_route};
 use statehouse::prelude::*;
 use statehouse::service::{Refusal, StoreRefusal};
 use tokio::net::TcpListener;
@@ -163,15 +163,6 @@ async fn expire(store: &Store<Tables>, item: Item<Lock>) -> Result<Next, Failure
     Ok(Next::Done)
 }
 
-/// `PUT /requests/ID` applies a request once, however often and wherever the client sends it.
-async fn call(
-    State(commands): State<Commands<Request>>,
-    Path(id): Path<RequestId>,
-    Json(request): Json<Request>,
-) -> Result<Json<u64>, HttpError> {
-    Ok(Json(commands.send(&id, &request).await?.value))
-}
-
 /// `GET /services/NAME` returns the endpoints of a service, in pages.
 async fn endpoints(
     State(feed): State<Feed<Endpoint, Tables>>,
@@ -202,17 +193,17 @@ const MEMBERS: [(MemberId, &str); 3] = [
 async fn run(id: MemberId, dir: &str, address: &str) -> Result<(), Failure> {
     let store = Store::<Tables>::new(Raft::builder(id).members(&MEMBERS).dir(dir).open()?)?;
     let expiry = Reconciler::new(&store, Query::<Lock>::all());
-    let commands = Commands::new(&store);
+    let commands = Commands::<Request>::new(&store);
     let inspector = Inspector::new(&store)
         .table::<Lock>()
         .table::<Endpoint>()
         .commands(&commands)
         .reconciler("expiry", expiry.status());
     let routes = Router::new()
-        .route("/requests/{id}", put(call).with_state(commands))
         .route("/services/{name}", get(endpoints))
         .route("/services/{name}/events", get(events))
         .with_state(Feed::new(&store))
+        .merge(command_route(commands))
         .merge(inspector.router());
     tokio::select! {
         served = axum::serve(TcpListener::bind(address).await?, routes) => Ok(served?),

@@ -1,23 +1,26 @@
 //! Starts three members on this machine, and kills the leader while a client holds a lock.
 
 use std::env;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _, stdin};
-use std::net::TcpStream;
+use std::io::stdin;
 use std::path::Path;
 use std::process::{Child, Command};
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
+use futures_util::TryStreamExt as _;
+use serde_json::Value;
+use statehouse::client::{Client, SendError};
 use statehouse::prelude::*;
 use statehouse::raft::Authority;
+use tokio::time::{sleep, timeout};
+
+use crate::{Action, Endpoint, LockError, Request};
 
 /// Where the members serve clients.
 const ADDRESSES: [&str; 3] = ["127.0.0.1:8101", "127.0.0.1:8102", "127.0.0.1:8103"];
-/// How long a request may fail before the example does.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// How long the example may take.
+const PATIENCE: Duration = Duration::from_mins(3);
 /// Longer than an election takes.
-const LEASE: Duration = Duration::from_secs(3);
+const LEASE_SECONDS: u16 = 3;
 
 /// A process, which dies with this value.
 struct Process(Child);
@@ -38,7 +41,8 @@ impl Drop for Process {
     }
 }
 
-pub(super) fn play(args: &[String]) -> Result<(), Failure> {
+#[tokio::main]
+pub(super) async fn play(args: &[String]) -> Result<(), Failure> {
     let stays = args == ["--stay"];
     if !stays && !args.is_empty() {
         return Err("usage: three_members [--stay | ID DIRECTORY ADDRESS]".into());
@@ -46,51 +50,7 @@ pub(super) fn play(args: &[String]) -> Result<(), Failure> {
     let dir = tempfile::tempdir()?;
     let members = (0..ADDRESSES.len()).map(|place| Process::start(dir.path(), place));
     let mut members = members.collect::<Result<Vec<_>, _>>()?;
-    let leader = until(leader)?;
-    let follower = ADDRESSES[(leader + 1) % ADDRESSES.len()];
-    let put = |request: &Value| call(follower, &RequestId::random(), request);
-    let acquire = |lock, holder, seconds| json!({ "lock": lock, "acquire": { "holder": holder, "seconds": seconds } });
-
-    let token = until(|| put(&acquire("web-1", "ant", 3_600)))?;
-    let endpoint = json!({ "token": token, "service": "web", "address": "192.0.2.1:80" });
-    put(&json!({ "lock": "web-1", "register": endpoint }))?;
-    put(&json!({ "lock": "web-1", "renew": { "token": token } }))?;
-    let lines = BufReader::new(send(follower, "GET /services/web/events", "")?).lines();
-    let mut events = lines
-        .map_while(Result::ok)
-        .filter(|line| line.starts_with("data:"));
-    assert!(events.nth(1).is_some_and(|it| it.contains("192.0.2.1:80")));
-    assert!(body(send(follower, "GET /services/web", "")?)?.contains("192.0.2.1:80"));
-
-    let (id, request, asked) = (
-        RequestId::random(),
-        acquire("backup", "ant", LEASE.as_secs()),
-        Instant::now(),
-    );
-    let first = until(|| call(follower, &id, &request))?;
-    println!("ant has the lock through a follower, with token {first}; the leader is killed");
-    drop(members.remove(leader));
-    assert_eq!(until(|| call(follower, &id, &request))?, first);
-    println!("the same request gets the same token from the new leader");
-    members.push(Process::start(dir.path(), leader)?);
-
-    let second = until(|| put(&acquire("backup", "bee", 3_600)))?;
-    assert!(second > first && asked.elapsed() >= LEASE);
-    println!("the lease has ended, and bee has the lock, with token {second}");
-    let late = put(&json!({ "lock": "backup", "renew": { "token": first } }));
-    println!(
-        "ant cannot renew it: {}",
-        late.err().ok_or("an old token was accepted")?
-    );
-
-    let release = json!({ "lock": "web-1", "release": { "token": token } });
-    let id = RequestId::random();
-    until(|| call(ADDRESSES[leader], &id, &release))?;
-    let removed = events.find(|line| line.contains("changes"));
-    assert!(removed.is_some_and(|it| it.contains(r#"[{"delete":"192.0.2.1:80"}]"#)));
-    println!(
-        "the killed member is back; releasing a lock there removes its address from the registry"
-    );
+    timeout(PATIENCE, fail_over(dir.path(), &mut members)).await??;
     if stays {
         println!("see http://{}; press Enter to stop", ADDRESSES[0]);
         stdin().read_line(&mut String::new())?;
@@ -98,50 +58,89 @@ pub(super) fn play(args: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the place of the leader in [`ADDRESSES`].
-fn leader() -> Result<usize, Failure> {
-    let overview: Value =
-        serde_json::from_str(&body(send(ADDRESSES[0], "GET /api/overview", "")?)?)?;
-    let leads = |place: &usize| overview["cluster"]["members"][place]["is_leader"] == true;
-    Ok((0..ADDRESSES.len()).find(leads).ok_or("no member leads")?)
-}
+async fn fail_over(dir: &Path, members: &mut Vec<Process>) -> Result<(), Failure> {
+    let urls = ADDRESSES.map(|address| format!("http://{address}"));
+    let client = Client::new(&urls)?;
+    let request = |lock: &str, action| Request {
+        lock: lock.into(),
+        action,
+    };
+    let send = async |lock, action| {
+        client
+            .send(&RequestId::random(), &request(lock, action))
+            .await
+    };
+    let acquire = |holder: &str, seconds| Action::Acquire {
+        holder: holder.into(),
+        seconds,
+    };
 
-/// Returns the fencing token.
-fn call(address: &str, id: &RequestId, request: &Value) -> Result<u64, Failure> {
-    let response = send(
-        address,
-        &format!("PUT /requests/{id}"),
-        &request.to_string(),
-    )?;
-    Ok(body(response)?.parse()?)
-}
+    let token = send("web-1", acquire("ant", 3_600)).await?.value;
+    let (service, address) = ("web".into(), "192.0.2.1:80".into());
+    send(
+        "web-1",
+        Action::Register {
+            token,
+            service,
+            address,
+        },
+    )
+    .await?;
+    send("web-1", Action::Renew { token }).await?;
+    let web = client.mirror::<Endpoint>("/services/web/events").await?;
+    let listed: Vec<Endpoint> = client.list("/services/web").try_collect().await?;
+    assert!(web.view().get(&listed[0].address).is_some());
 
-fn send(address: &str, request: &str, json: &str) -> Result<TcpStream, Failure> {
-    let mut member = TcpStream::connect(address)?;
-    member.set_read_timeout(Some(PATIENCE))?;
-    let headers = format!(
-        "content-type: application/json\r\ncontent-length: {}",
-        json.len()
+    let (leader, asked) = (leader(&urls[0]).await?, Instant::now());
+    let (id, backup) = (
+        RequestId::random(),
+        request("backup", acquire("ant", LEASE_SECONDS)),
     );
-    write!(member, "{request} HTTP/1.0\r\n{headers}\r\n\r\n{json}")?;
-    Ok(member)
+    let first = client.send(&id, &backup).await?.value;
+    println!("ant has the lock, with token {first}; the leader is killed");
+    drop(members.remove(leader));
+    assert_eq!(client.send(&id, &backup).await?.value, first);
+    println!("the same request gets the same token from the new leader");
+    members.push(Process::start(dir, leader)?);
+
+    let second = loop {
+        match send("backup", acquire("bee", 3_600)).await {
+            Err(SendError::Refused(LockError::HeldBy(_))) => {
+                sleep(Duration::from_millis(100)).await
+            }
+            done => break done?.value,
+        }
+    };
+    assert!(second > first && asked.elapsed().as_secs() >= LEASE_SECONDS.into());
+    println!("the lease has ended, and bee has the lock, with token {second}");
+    let late = send("backup", Action::Renew { token: first }).await.err();
+    println!(
+        "ant cannot renew it: {}",
+        late.ok_or("an old token was accepted")?
+    );
+
+    let (restarted, release) = (
+        Client::new([&urls[leader]])?,
+        request("web-1", Action::Release { token }),
+    );
+    let released = restarted.send(&RequestId::random(), &release).await?;
+    assert!(web.wait_for(released.version).await?.is_empty());
+    println!(
+        "the killed member is back; releasing a lock there removes its address from the registry"
+    );
+    Ok(())
 }
 
-fn body(mut member: TcpStream) -> Result<String, Failure> {
-    let mut response = String::new();
-    member.read_to_string(&mut response)?;
-    match response.split_once("\r\n\r\n").ok_or("no response")? {
-        (head, body) if head.contains("200 OK") => Ok(body.to_owned()),
-        (_, error) => Err(error.into()),
-    }
-}
-
-fn until<T>(attempt: impl Fn() -> Result<T, Failure>) -> Result<T, Failure> {
-    let begin = Instant::now();
+/// Returns the place of the leader in [`ADDRESSES`], as the live page of a member shows it.
+async fn leader(url: &str) -> Result<usize, Failure> {
+    let http = reqwest::Client::builder().no_proxy().build()?;
     loop {
-        match attempt() {
-            Err(_) if begin.elapsed() < PATIENCE => sleep(Duration::from_millis(100)),
-            result => return result,
+        let overview = http.get(format!("{url}/api/overview")).send().await?;
+        let overview: Value = serde_json::from_slice(&overview.bytes().await?)?;
+        let leads = |place: &usize| overview["cluster"]["members"][place]["is_leader"] == true;
+        match (0..ADDRESSES.len()).find(leads) {
+            Some(place) => return Ok(place),
+            None => sleep(Duration::from_millis(100)).await,
         }
     }
 }

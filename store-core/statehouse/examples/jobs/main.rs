@@ -68,6 +68,7 @@ schema! { struct Tables { Worker, Job, Receipt } }
 enum Request {
     Join { name: String },
     Submit { id: u64, worker: String },
+    Finish { id: u64 },
 }
 
 /// The errors that clients get, called refusals. If you have none of your own, use `StoreRefusal` itself.
@@ -118,6 +119,9 @@ impl TypedCommand for Request {
                     state: State::Waiting,
                 })?;
             }
+            Self::Finish { id } => {
+                tx.modify::<Job>(id, |job| job.state = State::Done)?;
+            }
         }
         Ok(())
     }
@@ -136,22 +140,13 @@ async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure
     Ok(Next::Done) // `Next::After(duration)` would run it again.
 }
 
+use axum::Router;
 use axum::extract::{self, Path};
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
-use axum::routing::{get, put};
-use axum::{Json, Router};
-use statehouse::inspect::{Feed, HttpError};
+use axum::routing::get;
+use statehouse::inspect::{Feed, HttpError, command_route, problem_details};
 use statehouse::service::Shutdown;
-
-async fn send(
-    commands: extract::State<Commands<Request>>,
-    Path(id): Path<RequestId>,
-    Json(request): Json<Request>,
-) -> Result<Json<u64>, HttpError> {
-    let done = commands.send(&id, &request).await?; // The reply is `done.value`.
-    Ok(Json(done.version.get()))
-}
 
 async fn jobs(
     feed: extract::State<Feed<Job, Tables>>,
@@ -172,16 +167,19 @@ async fn events(
 async fn serve(store: &Store<Tables>, address: &str, shutdown: &Shutdown) -> Result<(), Failure> {
     let watched = store.clone();
     std::thread::spawn(move || watch_workers(&watched, |all| println!("{} workers", all.len())));
-    let reconciler = Reconciler::new(store, Job::BY_STATE.eq(&State::Waiting));
+    // The service itself runs the jobs of the worker `ant`. Step 9 adds another worker.
+    let waiting = Job::BY_STATE.eq(&State::Waiting);
+    let reconciler = Reconciler::new(store, waiting.and(Job::BY_WORKER.eq("ant")));
     let inspector = Inspector::new(store)
         .table::<Worker>()
         .table::<Job>()
         .reconciler("jobs", reconciler.status());
     let routes = Router::new()
-        .route("/requests/{id}", put(send).with_state(Commands::new(store)))
         .route("/workers/{name}/jobs", get(jobs))
         .route("/workers/{name}/events", get(events))
         .with_state(Feed::new(store).stop_on(shutdown.begun()))
+        .merge(command_route(Commands::<Request>::new(store))) // `POST /requests/ID`.
+        .layer(axum::middleware::from_fn(problem_details))
         .merge(statehouse::inspect::probes(store)) // `/healthz` and `/readyz`.
         .nest_service("/inspect", inspector.stop_on(shutdown.begun()).router());
     let listener = tokio::net::TcpListener::bind(address).await?;

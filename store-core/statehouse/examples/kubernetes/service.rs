@@ -1,12 +1,12 @@
 //! The service itself: a shortened form of the tutorial's. Replace this file with yours.
 
-use axum::extract::{Path, State};
+use axum::Router;
+use axum::extract::State;
 use axum::http::Uri;
 use axum::response::Response;
-use axum::routing::{get, put};
-use axum::{Json, Router};
+use axum::routing::get;
 use serde::{Deserialize, Serialize};
-use statehouse::inspect::{Feed, HttpError, probes};
+use statehouse::inspect::{Feed, HttpError, command_route, probes, problem_details};
 use statehouse::prelude::*;
 use statehouse::service::{Shutdown, StoreRefusal};
 
@@ -45,7 +45,7 @@ pub(crate) fn build(
     store: &Store<Tables>,
     shutdown: &Shutdown,
 ) -> (Router, Inspector<Tables>, impl Future<Output = Failure>) {
-    let commands = Commands::new(store);
+    let commands = Commands::<Submit>::new(store);
     let reconciler = Reconciler::new(store, Job::BY_IS_DONE.eq(&false));
     let inspector = Inspector::new(store)
         .table::<Job>()
@@ -54,8 +54,9 @@ pub(crate) fn build(
         .stop_on(shutdown.begun());
     let feed = Feed::new(store).stop_on(shutdown.begun());
     let api = probes(store)
-        .route("/requests/{id}", put(send).with_state(commands))
-        .route("/jobs", get(jobs).with_state(feed));
+        .merge(command_route(commands))
+        .route("/jobs", get(jobs).with_state(feed))
+        .layer(axum::middleware::from_fn(problem_details));
     let work = async { reconciler.run(|item| run_job(store, item)).await.into() };
     (api, inspector, work)
 }
@@ -68,14 +69,6 @@ async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure
             .await?;
     }
     Ok(Next::Done)
-}
-
-async fn send(
-    commands: State<Commands<Submit>>,
-    Path(id): Path<RequestId>,
-    Json(job): Json<Submit>,
-) -> Result<Json<u64>, HttpError> {
-    Ok(Json(commands.send(&id, &job).await?.version.get()))
 }
 
 async fn jobs(feed: State<Feed<Job, Tables>>, uri: Uri) -> Result<Response, HttpError> {

@@ -3,6 +3,7 @@
 
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 
 use crate::disk::files::failed;
 use crate::disk::state_dir::{StateDir, expect_journal};
@@ -11,6 +12,7 @@ use crate::disk::{saved, scan};
 use crate::erased::{Decode, Proposal, Replica};
 use crate::journal::JournalStats;
 use crate::journal::salvage::salvage;
+use crate::sync::lock;
 use crate::{Applied, LogPosition, ProposalId, StartError, Version, backup};
 
 /// The data with which a new journal begins.
@@ -24,7 +26,7 @@ pub(super) enum Source {
 /// Returns statistics that say what was salvaged.
 pub(super) fn bootstrap(
     state_dir: &StateDir,
-    source: &mut Source,
+    source: &Mutex<Source>,
     replica: &Replica,
     decode: Decode,
 ) -> Result<JournalStats, StartError> {
@@ -39,7 +41,7 @@ pub(super) fn bootstrap(
         });
     }
     let key = vault.key();
-    let state = match source {
+    let state = match &mut *lock(source) {
         Source::Path(dir) if dir.is_dir() => return from_journal(vault, dir, replica, decode),
         Source::Path(file) => backup::first_state(file, key.as_ref(), replica)?,
         Source::Stream(name, from) => {

@@ -247,14 +247,7 @@ impl AnyJournal {
         if !matches!(*lock(&shared.intake), Intake::New) {
             return Err(StartError::Started);
         }
-        let bootstrap = |source| {
-            bootstrap(
-                &shared.state_dir,
-                &mut lock(source),
-                &*replica,
-                shared.decode,
-            )
-        };
+        let bootstrap = |source| bootstrap(&shared.state_dir, source, &*replica, shared.decode);
         let bootstrapped = self.backup.as_ref().map(bootstrap).transpose()?;
         let options = &shared.options;
         let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode, None)?;

@@ -97,10 +97,10 @@ impl Client {
             _ if status == 200 => {
                 detail = format!(
                     "its content is `{kind}`, and not `{expected}`; check the path and the proxy"
-                )
+                );
             }
             "text/plain" => {
-                detail = String::from_utf8_lossy(&self.read_body(response).await?).into_owned()
+                detail = String::from_utf8_lossy(&self.read_body(response).await?).into_owned();
             }
             _ => {}
         }

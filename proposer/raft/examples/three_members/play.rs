@@ -106,7 +106,7 @@ async fn fail_over(dir: &Path, members: &mut Vec<Process>) -> Result<(), Failure
     let second = loop {
         match send("backup", acquire("bee", 3_600)).await {
             Err(SendError::Refused(LockError::HeldBy(_))) => {
-                sleep(Duration::from_millis(100)).await
+                sleep(Duration::from_millis(100)).await;
             }
             done => break done?.value,
         }

@@ -135,7 +135,7 @@ impl<'a> Copier<'a> {
             ("complete", Stage::InResult) => self.stage = Stage::Following,
             ("changes", Stage::Following) => self.apply(field(event.changes)?)?,
             ("heartbeat", Stage::Following) => {
-                heartbeat = Some(Duration::from_millis(field(event.elapsed_ms)?))
+                heartbeat = Some(Duration::from_millis(field(event.elapsed_ms)?));
             }
             (kind @ ("portion" | "complete" | "changes" | "heartbeat"), _) => {
                 return Err(malformed(format!("`{kind}` is out of order")));

@@ -166,7 +166,7 @@ async fn a_mirror_ends_clearly_and_shows_no_part_of_the_transaction() {
         let again = r#""changes","changes":[{"put":"a","object":1},{"put":"z","object":1},{"delete":"z"}],"position":"1@1""#;
         let port = scripted(vec![events(&(event(again).repeat(3) + &rest))]).await;
         let client = client_with(&[port], |it| {
-            (it.event_bytes_max, it.mirror_bytes_max) = (200, 389)
+            (it.event_bytes_max, it.mirror_bytes_max) = (200, 389);
         });
         let mirror = client.mirror::<u8>("/").await.unwrap();
         assert_has(

@@ -218,9 +218,9 @@ fn on_three_members() {
         let members = cluster.members();
         let isolate = |at: usize, is_cut_off| {
             if is_cut_off {
-                cluster.cut_off(members[at].id)
+                cluster.cut_off(members[at].id);
             } else {
-                cluster.reconnect(members[at].id)
+                cluster.reconnect(members[at].id);
             }
         };
         Runtime::new().unwrap().block_on(play(
@@ -253,7 +253,7 @@ fn on_two_instances() {
         };
         let stores = [database(0).create(), database(1).open()].map(|log| Store::new(log).unwrap());
         let isolate = |at: usize, is_cut_off| {
-            links[at].set(if is_cut_off { Flow::Silent } else { Flow::Open })
+            links[at].set(if is_cut_off { Flow::Silent } else { Flow::Open });
         };
         Runtime::new()
             .unwrap()

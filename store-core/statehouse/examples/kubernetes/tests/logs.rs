@@ -115,7 +115,7 @@ fn live(site: &Site, all: &[Program], lose_data: impl Fn()) {
 fn on_a_journal() {
     let Some(site) = Site::new() else { return };
     live(&site, &site.journal("data"), || {
-        fs::remove_dir_all(site.path("data")).unwrap()
+        fs::remove_dir_all(site.path("data")).unwrap();
     });
 }
 
@@ -133,7 +133,7 @@ fn on_postgres() {
 fn on_three_members() {
     let Some(site) = Site::new() else { return };
     live(&site, &site.members("data"), || {
-        fs::remove_dir_all(site.path("data")).unwrap()
+        fs::remove_dir_all(site.path("data")).unwrap();
     });
 }
 

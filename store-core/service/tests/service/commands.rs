@@ -134,7 +134,7 @@ async fn the_limits_of_a_command_and_a_reply_are_named_and_can_be_raised() {
 
 #[tokio::test]
 async fn a_large_reply_displaces_enough_small_receipts() {
-    let (store, mut options) = (store(), CommandOptions::default());
+    let (store, mut options) = (open(proposer::Loopback::new()), CommandOptions::default());
     (options.reply_bytes_max, options.receipt_bytes_max) = (500_000, 500_000);
     let commands = Commands::with_options(&store, options);
     for bytes in [10_000; 40].into_iter().chain([400_000]) {

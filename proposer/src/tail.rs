@@ -83,7 +83,9 @@ impl<T: Clone> Tail<T> {
             others: Vec::new(),
         };
         if change.version != self.current.next() {
-            evicted.others = self.changes.drain(..).map(|(change, _)| change).collect();
+            while let Some((change, _)) = self.changes.pop_front() {
+                evicted.others.push(change);
+            }
             self.bytes = 0;
         }
         self.current = change.version;

@@ -19,8 +19,10 @@ pub(crate) fn make_room<E: Topics>(
     discarded: &mut Vec<Batch<E>>,
 ) -> (Batch<E>, u64) {
     let taken = buffered.len().div_ceil(2);
-    let mut later: HashSet<E::Topic> = incoming.iter().map(|event| key(event)).collect();
-    let mut kept = Vec::new();
+    let (mut later, mut kept) = (HashSet::new(), Vec::new());
+    for event in incoming.iter() {
+        later.insert(key(event));
+    }
     for (index, batch) in buffered.iter().enumerate().rev() {
         for event in batch.iter().rev() {
             if later.insert(key(event)) && index < taken {
@@ -31,15 +33,19 @@ pub(crate) fn make_room<E: Topics>(
     let merged = if kept.is_empty() {
         incoming.clone()
     } else {
-        let events = kept.into_iter().rev().chain(incoming.iter().cloned());
+        kept.reverse();
+        kept.extend_from_slice(&incoming.events);
         Batch {
             at: incoming.at,
-            events: events.collect(),
+            events: kept.into(),
         }
     };
-    let before = discarded.len();
-    discarded.extend(buffered.drain(..taken));
-    let with_events = discarded[before..].iter().filter(|batch| !batch.is_empty());
-    let count = with_events.count() as u64;
+    let (left, mut count) = (buffered.len() - taken, 0);
+    while buffered.len() > left
+        && let Some(batch) = buffered.pop_front()
+    {
+        count += u64::from(!batch.is_empty());
+        discarded.push(batch);
+    }
     (merged, count)
 }

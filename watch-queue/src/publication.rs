@@ -280,12 +280,7 @@ impl<E: Topics> Publication<E> {
         if subscription.wants_everything {
             indices.extend(0..self.events.len());
         } else {
-            let hits = iter::successors(*last_hit, |&hit| self.hits[hit].previous);
-            indices.extend(hits.map(|hit| self.hits[hit].event));
-            indices.reverse();
-            // The hits of keys come before those of topics.
-            indices.sort_unstable();
-            indices.dedup();
+            list_events(&self.hits, *last_hit, indices);
         }
         if let Some(predicate) = &subscription.predicate {
             indices.retain(|&index| predicate(&self.events[index]));
@@ -309,4 +304,14 @@ impl<E: Topics> Publication<E> {
         });
         Some(events)
     }
+}
+
+/// Lists the events of the hits up to `last`, each once and in order.
+fn list_events(hits: &[Hit], last: Option<usize>, indices: &mut Vec<usize>) {
+    let own = iter::successors(last, |&hit| hits[hit].previous);
+    indices.extend(own.map(|hit| hits[hit].event));
+    indices.reverse();
+    // The hits of keys come before those of topics.
+    indices.sort_unstable();
+    indices.dedup();
 }

@@ -162,7 +162,8 @@ impl<S: Schema> Drop for AfterStep<'_, S> {
         if self.effects.announce {
             self.standing.announce();
         }
-        self.relay.complete_all(self.effects.complete.drain(..));
+        self.relay
+            .complete_all(&mut self.effects.complete.drain(..));
         if let Some(reason) = &self.effects.end {
             // Before the watchers, which read the reason from there.
             self.versions.end(reason);

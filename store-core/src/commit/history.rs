@@ -84,7 +84,9 @@ impl<S: Schema> History<S> {
         while let Some((_, changes)) = self.entries.pop_front() {
             forgotten.push(changes);
         }
-        forgotten.extend(self.packed.drain(..).map(|(_, it)| it.into_objects()));
+        while let Some((_, packed)) = self.packed.pop_front() {
+            forgotten.push(packed.into_objects());
+        }
         (self.changes, self.bytes) = (0, 0);
         (self.start, self.epoch) = (version, epoch);
     }

@@ -52,9 +52,15 @@ impl<S: Schema> Packed<S> {
 
     /// Returns changes that keep its objects alive, so that the caller can drop them without a lock.
     pub(crate) fn into_objects(self) -> Changes<S> {
-        let slots = self.events.iter().flat_map(|it| [&it.old, &it.new]);
-        let objects = slots.flatten().filter_map(|slot| object_in::<S>(slot));
-        Changes::with_len(objects.map(Event::Created).collect::<Arc<_>>(), 0)
+        let mut objects = Vec::new();
+        for event in &*self.events {
+            for slot in [&event.old, &event.new] {
+                if let Some(object) = slot.as_deref().and_then(object_in::<S>) {
+                    objects.push(Event::Created(object));
+                }
+            }
+        }
+        Changes::with_len(Arc::<[_]>::from(objects), 0)
     }
 }
 

@@ -240,7 +240,7 @@ impl<S: Schema> Pipeline<S> {
     pub(crate) fn admit_task(&mut self, effects: &mut Effects<S>) {
         if !self.room.tasks.is_empty()
             && self.has_room()
-            && let Some((_, ticket)) = self.room.tasks.pop_first()
+            && let Some(ticket) = self.room.take_first()
         {
             effects.complete.push((ticket, Verdict::Committed));
         }

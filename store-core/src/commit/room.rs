@@ -48,6 +48,16 @@ impl Room {
         Arc::clone(self.tasks.entry(place).or_default())
     }
 
+    /// Takes the first task out of the line.
+    pub(crate) fn take_first(&mut self) -> Option<Arc<Ticket>> {
+        self.tasks.pop_first().map(|(_, ticket)| ticket)
+    }
+
+    /// Takes the task at this place out of the line, if it is still there.
+    pub(crate) fn take(&mut self, place: u64) -> Option<Arc<Ticket>> {
+        self.tasks.remove(&place)
+    }
+
     /// Returns the number of writers that wait.
     pub(crate) fn waiting(&self) -> usize {
         self.threads + self.tasks.len()

@@ -112,17 +112,23 @@ impl Links {
     /// # Errors
     /// If the schema does not have a target.
     pub(crate) fn of<S: Schema>() -> Result<Option<Self>, String> {
-        let mut outgoing = vec![Vec::new(); S::kinds().len()];
-        let mut incoming = outgoing.clone();
+        let mut links = Vec::new();
         for (from, kind) in S::kinds().iter().enumerate() {
             for reference in (kind.references)() {
-                let link = Arc::new(Link::resolve::<S>(from, reference)?);
-                incoming[link.to].push(Arc::clone(&link));
-                outgoing[from].push(link);
+                links.push(Link::resolve::<S>(from, reference)?);
             }
         }
-        let has_any = outgoing.iter().any(|links| !links.is_empty());
-        Ok(has_any.then_some(Self { outgoing, incoming }))
+        Ok(Self::between(S::kinds().len(), links))
+    }
+
+    fn between(tables: usize, links: Vec<Link>) -> Option<Self> {
+        let (mut outgoing, has_any) = (vec![Vec::new(); tables], !links.is_empty());
+        let mut incoming = outgoing.clone();
+        for link in links.into_iter().map(Arc::new) {
+            incoming[link.to].push(Arc::clone(&link));
+            outgoing[link.from].push(link);
+        }
+        has_any.then_some(Self { outgoing, incoming })
     }
 
     /// Whether a reference of a table uses this index.

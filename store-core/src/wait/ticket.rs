@@ -125,7 +125,7 @@ impl Relay {
     /// Like [`complete_all`], for tickets that have one waiter, and that nobody else completes.
     pub(crate) fn complete_all(
         self: &Arc<Self>,
-        ended: impl ExactSizeIterator<Item = (Arc<Ticket>, Verdict)>,
+        ended: &mut dyn ExactSizeIterator<Item = (Arc<Ticket>, Verdict)>,
     ) {
         if ended.len() < 2 {
             return complete_all(ended);

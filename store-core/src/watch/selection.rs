@@ -49,6 +49,10 @@ impl Selection {
     /// Returns the selection of a plan on the table with this ordinal.
     #[inline(never)]
     pub(crate) fn of<O>(ordinal: usize, plan: &WatchPlan<O>) -> Self {
+        Self::of_alternatives(ordinal, &alternatives(plan), is_exact(plan))
+    }
+
+    fn of_alternatives(ordinal: usize, alternatives: &[Conjunction<'_>], is_exact: bool) -> Self {
         let selector = |conditions: &Conjunction<'_>| {
             let table = Selector::new(Topic::table(ordinal));
             conditions
@@ -58,8 +62,8 @@ impl Selection {
                 .fold(table, Selector::and)
         };
         Self {
-            selectors: Some(alternatives(plan).iter().map(selector).collect()),
-            is_exact: is_exact(plan),
+            selectors: Some(alternatives.iter().map(selector).collect()),
+            is_exact,
         }
     }
 
@@ -124,15 +128,26 @@ fn alternatives<O>(plan: &WatchPlan<O>) -> Vec<Conjunction<'_>> {
     match plan {
         Plan::All | Plan::Not(_) | Plan::Filter(_) => vec![Vec::new()],
         Plan::Primary(range) | Plan::Range { range, .. } => vec![vec![range]],
-        Plan::And(plans) => combinations(plans.iter().map(alternatives).collect()),
-        Plan::Or(plans) => {
-            let all: Vec<_> = plans.iter().flat_map(alternatives).collect();
-            if all.iter().any(Vec::is_empty) {
-                return vec![Vec::new()];
-            }
-            all
-        }
+        Plan::And(plans) => combinations(of_operands(plans)),
+        Plan::Or(plans) => union(of_operands(plans)),
     }
+}
+
+fn of_operands<O>(plans: &VecDeque<WatchPlan<O>>) -> Vec<Vec<Conjunction<'_>>> {
+    let mut operands = Vec::with_capacity(plans.len());
+    for plan in plans {
+        operands.push(alternatives(plan));
+    }
+    operands
+}
+
+/// Returns the alternatives of an *or*, from those of its operands.
+fn union(operands: Vec<Vec<Conjunction<'_>>>) -> Vec<Conjunction<'_>> {
+    let all: Vec<_> = operands.into_iter().flatten().collect();
+    if all.iter().any(Vec::is_empty) {
+        return vec![Vec::new()];
+    }
+    all
 }
 
 /// Returns the alternatives of an *and*, from those of its operands.

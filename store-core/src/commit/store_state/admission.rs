@@ -118,7 +118,7 @@ impl<S: Schema> Drop for Turn<'_, S> {
         let Some(place) = self.place else { return };
         let mut after = self.state.after_step();
         let mut pipeline = self.state.pipeline();
-        let cancelled = pipeline.room.tasks.remove(&place);
+        let cancelled = pipeline.room.take(place);
         pipeline.admit_task(&mut after.effects);
         drop(pipeline);
         // It contains a waker, which is user code.

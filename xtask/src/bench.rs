@@ -12,6 +12,7 @@ use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 
 use crate::command_line::CommandLine;
+use crate::readme_program;
 use crate::workspace::Metadata;
 
 /// The criterion benchmarks, bottom up: the crate, and the name of its `[[bench]]`. They need no root, and take seconds with `--test`.
@@ -58,6 +59,8 @@ pub(crate) enum ComparisonCommand {
     },
     /// Compare commands on three members with the writes of `hiqlite`, and measure the reconciler.
     Commands,
+    /// Count the lines of LLVM IR that the crate of the README's program compiles.
+    Compile,
     /// Compare durable writes and starts with those of `RocksDB`, Tarantool, `SQLite`, redb and fjall, or of another size.
     Durable {
         /// `peers [SYSTEM...]`, which is the default; `growth [SMALL LARGE]` for a journal; or `raft [SMALL LARGE]` for three members.
@@ -96,6 +99,7 @@ impl ComparisonCommand {
             Self::Commands => CommandLine::parse(COMMANDS)?
                 .env("CARGO_TARGET_DIR", "target/commands")
                 .run(),
+            Self::Compile => readme_program::check(),
             Self::Durable { mode } => run_store_bench("--features durable", "durable")?
                 .args(mode)
                 .run(),

@@ -17,6 +17,7 @@ mod examples;
 mod markdown;
 mod packages;
 mod process_group;
+mod readme_program;
 mod release;
 mod seeded;
 mod smoke;

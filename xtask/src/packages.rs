@@ -11,8 +11,8 @@ use std::fs;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::command_line::CommandLine;
-use crate::markdown;
-use crate::workspace::{self, Metadata, root};
+use crate::workspace::{Metadata, root};
+use crate::{markdown, readme_program};
 
 /// The generic crates that other projects take, each before those that depend on it.
 const GENERIC: [&str; 4] = ["watch-queue", "proposer", "store-derive", "store-core"];
@@ -109,7 +109,7 @@ pub(crate) fn run() -> Result<()> {
         "check --bin watch-queue --bin proposer --bin store-core --bin store-objects --bin statehouse --bin control-core",
     )?;
     in_project("check --package one-crate")?;
-    follow_readme(&metadata)
+    readme_program::check()
 }
 
 /// Runs a command of cargo in [`PROJECT`].
@@ -137,36 +137,6 @@ fn require_small(facade: &str) -> Result<()> {
             !NOT_IN_FACADE.contains(&name),
             "{facade} depends on {name}; `cargo tree -p {facade} -e normal -i {name}` shows how"
         );
-    }
-    Ok(())
-}
-
-/// Runs the `cargo add` lines and the example of the top-level README, in a new project outside the checkout.
-fn follow_readme(metadata: &Metadata) -> Result<()> {
-    let readme = workspace::readme()?;
-    let dir = tempfile::tempdir()?;
-    let project = dir.path().join("newcomer");
-    CommandLine::parse("cargo new --quiet --vcs none")?
-        .args([project.display().to_string()])
-        .run()?;
-    fs::copy(root().join("Cargo.lock"), project.join("Cargo.lock"))?;
-    let example = markdown::first_rust(&readme).context("README.md has no example")?;
-    fs::write(project.join("src/main.rs"), example)?;
-    let checkout = root().display().to_string();
-    let manifest = format!("--manifest-path={}/Cargo.toml", project.display());
-    for line in markdown::commands(&readme, "cargo add")?
-        .into_iter()
-        .chain(["cargo run"])
-    {
-        let words = line.split_whitespace().skip(1);
-        CommandLine::parse("cargo --quiet --offline")?
-            .args(words.map(|word| word.replace("../statehouse", &checkout)))
-            .args([&manifest])
-            .env(
-                "CARGO_TARGET_DIR",
-                metadata.target_directory.display().to_string(),
-            )
-            .run()?;
     }
     Ok(())
 }

@@ -9,6 +9,7 @@ use crate::client::Client;
 use crate::error::{ClientError, place, printable};
 
 pub(crate) const JSON: &str = "application/json";
+pub(crate) const EVENTS: &str = "text/event-stream";
 
 /// The statuses with which servers and proxies turn a request down without working on it.
 const REJECTIONS: [u16; 17] = [
@@ -100,14 +101,18 @@ impl Client {
                 );
             }
             "text/plain" => {
-                detail = String::from_utf8_lossy(&self.read_body(response).await?).into_owned();
+                let text = self.read_body(response).await;
+                detail = text.map_or(detail, |text| String::from_utf8_lossy(&text).into_owned());
             }
             _ => {}
         }
         let is_rejected = REJECTIONS.contains(&status);
         let prospect = match (status, &problem) {
-            (503 | TOO_MANY_REQUESTS, _) => Prospect::Waiting,
+            (503, _) => Prospect::Waiting,
             (_, Some(problem)) if problem.outcome.is_some() => Prospect::Nothing,
+            (TOO_MANY_REQUESTS, _) => Prospect::Waiting,
+            // The path names a page in place of a stream, or the reverse.
+            (200, _) if [JSON, EVENTS].contains(&&*kind) => Prospect::AnotherServer,
             (_, None) if !is_rejected => Prospect::Waiting,
             _ => Prospect::AnotherServer,
         };

@@ -35,7 +35,8 @@ pub(crate) struct Shared {
 pub struct ClientOptions {
     /// Your own HTTP client, with your TLS, authentication and proxies. The default has none of these, and follows no redirect.
     ///
-    /// Give it a `connect_timeout`, because a command that times out in any other way may have been sent. Do not let it repeat requests.
+    /// Give it a `connect_timeout`, because a command that times out in any other way may have been sent. Give it
+    /// `redirect(Policy::none())` and no retries, because a second request would hide what the first has done.
     pub http: Option<reqwest::Client>,
     /// How long a command or a page may take with its retries, and how long a new mirror retries. Default: 30 s.
     pub timeout: Duration,

@@ -62,7 +62,7 @@ impl Client {
     /// Applies a command **exactly once**, and returns its reply with its version. The server must mount `command_route`.
     ///
     /// It retries with the same ID, on all servers, until the [timeout](crate::ClientOptions::timeout). These retries are always safe. A
-    /// later call with the same ID gets the first reply only while the server keeps the receipt.
+    /// later call with the same ID gets the first reply while the server keeps the receipt, and **runs the command again** after that.
     ///
     /// # Errors
     /// [`SendError`] says whether the command was applied.

@@ -57,7 +57,15 @@ impl Client {
         let body = loop {
             let mut url = retry.url(path)?;
             if let Some(after) = &after {
-                url.query_pairs_mut().append_pair("after", after);
+                let others: Vec<_> = url
+                    .query_pairs()
+                    .into_owned()
+                    .filter(|(name, _)| name != "after")
+                    .collect();
+                url.query_pairs_mut()
+                    .clear()
+                    .extend_pairs(others)
+                    .append_pair("after", after);
             }
             match self
                 .read_json(self.0.http.get(url).timeout(retry.timeout()))

@@ -62,7 +62,7 @@ enum Stage {
 /// The fields stay undecoded until the type is known, because an unknown event may use their names otherwise.
 #[derive(Deserialize)]
 struct Event<'a> {
-    r#type: Option<String>,
+    r#type: String,
     #[serde(borrow)]
     changes: Option<&'a RawValue>,
     position: Option<&'a RawValue>,
@@ -124,7 +124,7 @@ impl<'a> Copier<'a> {
     fn read(&mut self, message: MessageEvent) -> Result<Option<Step>, ClientError> {
         let event: Event = serde_json::from_str(&message.data).map_err(malformed)?;
         let mut heartbeat = None;
-        match (event.r#type.as_deref().unwrap_or_default(), self.stage) {
+        match (&*event.r#type, self.stage) {
             ("reset", _) => {
                 (self.stage, self.objects) = (Stage::InResult, Objects::default());
                 return Ok(None);

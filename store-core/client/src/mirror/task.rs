@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::copy::{Copier, Decode, Objects, Step};
 use super::freshness::{Freshness, PATIENCE};
-use crate::answer::{Failed, Prospect};
+use crate::answer::{EVENTS, Failed, Prospect};
 use crate::client::Client;
 use crate::error::{ClientError, place};
 use crate::retry::Retry;
@@ -100,7 +100,7 @@ impl Task {
             .result
             .as_ref()
             .map_or_else(|| retry.timeout(), |_| PATIENCE);
-        let response = timeout(limit, client.open(request, "text/event-stream")).await;
+        let response = timeout(limit, client.open(request, EVENTS)).await;
         let mut response = response.map_err(|_| ended("the server does not answer"))??;
         let mut dead_at = Instant::now() + PATIENCE;
         loop {

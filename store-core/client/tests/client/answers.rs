@@ -87,6 +87,11 @@ async fn an_error_says_what_has_become_of_the_command() {
         (vec![html(429), busy(), full(), done()], "NotApplied(Status"),
         (vec![html(405), done()], "NotApplied(Status"),
         (vec![html(504), full()], "Unknown(Status"),
+        (
+            vec![problem(429, "not-applied", ""), done()],
+            "NotApplied(Status",
+        ),
+        (vec![(502, "text/plain", " ".repeat(201)), done()], "Ok("),
         (vec![html(408)], "Unknown(Status"),
         (vec![problem(503, "unknown", ""), busy()], "Unknown(Status"),
         (vec![problem(400, "newer", "")], "Unknown(Status"),
@@ -131,6 +136,10 @@ async fn a_mirror_outlasts_pages_of_proxies_damage_and_unknown_events() {
         events("data: {\"type\":\"cha\n\n"),
         html(200),
         html(404),
+        events(
+            &(change("{}").replace("type", "tpe")
+                + &event(r#""heartbeat","elapsed_ms":0,"position":"2@1""#)),
+        ),
         (
             200,
             "text/event-stream",
@@ -205,6 +214,10 @@ async fn a_list_has_no_silent_gap_and_no_endless_loop() {
         ),
         (vec![json(r#"{"objects":[3]}"#)], "missing field `next`"),
         (vec![first()], "repeated a page"),
+        (
+            vec![events(""), first()],
+            "its content is `text/event-stream`",
+        ),
         (vec![], "403"),
     ] {
         let items: Vec<_> = client(scripted([vec![first()], rest].concat()).await)

@@ -77,6 +77,18 @@ async fn a_restore_replaces_the_whole_result_and_pages_have_each_object() {
         .await
         .unwrap();
     assert!(listed.into_iter().eq(1..=1_100));
+    let token = store
+        .view()
+        .page_after(Slot::BY_IS_ON.eq(&true), 1_000, None)
+        .unwrap()
+        .next
+        .unwrap();
+    let rest: Vec<Slot> = client(port)
+        .list(&format!("/slots?after={token}&limit=30"))
+        .try_collect()
+        .await
+        .unwrap();
+    assert_eq!(rest.len(), 100);
     let mirror = client(port).mirror::<Slot>("/resumable").await.unwrap();
     assert_eq!(mirror.view().len(), 1_100);
     assert_eq!(

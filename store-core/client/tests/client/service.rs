@@ -21,7 +21,7 @@ pub(crate) struct Slot {
     #[key]
     pub(crate) id: u64,
     #[index]
-    is_on: bool,
+    pub(crate) is_on: bool,
     pub(crate) mark: u64,
     meta: Meta,
 }

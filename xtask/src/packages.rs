@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::command_line::CommandLine;
 use crate::workspace::{Metadata, root};
@@ -47,6 +47,8 @@ const NOT_IN_FACADE: [&str; 6] = [
     "tokio",
     "tonic",
 ];
+/// An agent that takes only the client builds none of these.
+const NOT_IN_CLIENT: [&str; 5] = ["axum", "openraft", "prost", "tokio-postgres", "tonic"];
 /// Where the project is, relative to the root.
 const PROJECT: &str = "target/outside";
 
@@ -69,6 +71,7 @@ pub(crate) fn run() -> Result<()> {
     }
     require_small(FACADE)?;
     require_small(ONE_CRATE)?;
+    require_no_server_in_client()?;
     let crates = [&GENERIC[..], &COMBINED, &SWARMKIT].concat();
     let packages = crates.iter().flat_map(|name| ["--package", name]);
     // In a new directory each time. Otherwise, cargo would use what it has unpacked and built of an earlier package with the same version.
@@ -118,6 +121,18 @@ fn in_project(command: &str) -> Result<()> {
     CommandLine::parse(&line)?
         .env("CARGO_TARGET_DIR", "target")
         .run()
+}
+
+fn require_no_server_in_client() -> Result<()> {
+    let tree =
+        CommandLine::parse("cargo tree --package store-client --edges normal --prefix none")?
+            .output()?;
+    let found = tree
+        .split_whitespace()
+        .find(|name| NOT_IN_CLIENT.contains(name));
+    found.map_or(Ok(()), |name| {
+        bail!("store-client must not depend on {name}")
+    })
 }
 
 fn require_small(facade: &str) -> Result<()> {

@@ -275,6 +275,8 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "tonic",
         allowed: &[
+            // Only its benchmark, which calls etcd; `cargo xtask ci packages` checks that.
+            "store-client",
             "control-core",
             "control-demo",
             "control-rpc",
@@ -304,6 +306,8 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "prost",
         allowed: &[
+            // Only its benchmark, which calls etcd; `cargo xtask ci packages` checks that.
+            "store-client",
             "store-objects",
             "store-specs",
             "control-rpc",

@@ -161,34 +161,24 @@ fn a_service_moves_through_all_logs_with_equal_digests() {
 fn members_are_founded_only_by_the_first_and_only_if_all_are_empty() {
     let Some(site) = Site::new() else { return };
     let all = site.members("data");
-    let running = start(&all);
+    let (_waiting, lone) = (start(&all[..2]), [all[2].alone(2)]);
     assert_has(
-        &all[2].run(&["init"]).unwrap_err(),
+        &all[1].run(&["init"]).unwrap_err(),
         "run the command on member 0 at",
     );
-    all[0].run(&["init"]).unwrap();
-    write(&all, 1);
-    let digest = save(&all, &site.path("backup"));
-    drop(running);
 
-    // Two volumes are not mounted. These members stop if they learn that they have forgotten something.
-    let rename = |from: &str, to: &str| {
-        for id in 0..2 {
-            fs::rename(
-                site.path(&format!("{from}{id}")),
-                site.path(&format!("{to}{id}")),
-            )
-            .unwrap();
-        }
-    };
-    rename("data/", "away-");
-    let (empty, _last) = (start(&all[..2]), all[2].start().unwrap());
-    all[0].run(&["init"]).unwrap_err();
-    for mut member in empty {
-        _ = member.stop();
-    }
-    rename("data/", "empty-");
-    rename("away-", "data/");
-    let _running = start(&all[..2]);
-    assert_eq!(save(&all, &site.path("backup")), digest);
+    // The empty members are a majority, but the third has data.
+    let running = create(&lone, None);
+    write(&lone, 1);
+    drop(running);
+    let _running = start(&all[2..]);
+    assert_has(
+        &all[0].run(&["init"]).unwrap_err(),
+        "already belongs to a cluster",
+    );
+    assert_has(
+        &all[0].run(&["status", "--json"]).unwrap(),
+        r#""has_state":false"#,
+    );
+    write(&all[2..], 2);
 }

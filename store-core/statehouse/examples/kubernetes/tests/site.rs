@@ -111,6 +111,13 @@ impl Site {
 }
 
 impl Program {
+    /// Returns the member with this ID as the only one in its list.
+    pub(super) fn alone(&self, id: usize) -> Self {
+        let mut lone = self.clone();
+        lone.0[0] = self.0[1].replace("--address", &format!("--members={id}"));
+        lone
+    }
+
     fn settings(&self, more: &[&str]) -> Settings {
         let http = format!("--listen-http={}", self.1);
         let first = [
@@ -165,19 +172,10 @@ impl Program {
     }
 }
 
-impl Running {
-    /// Stops a program that may have failed.
-    pub(super) fn stop(&mut self) -> Result<(), Failure> {
-        self.0.begin();
-        self.1
-            .take()
-            .map_or(Ok(()), |thread| thread.join().unwrap())
-    }
-}
-
 impl Drop for Running {
     fn drop(&mut self) {
-        let ended = self.stop();
+        self.0.begin();
+        let ended = self.1.take().unwrap().join().unwrap();
         assert!(thread::panicking() || ended.is_ok(), "{ended:?}");
     }
 }

@@ -20,7 +20,7 @@ pub(crate) fn make_room<E: Topics>(
 ) -> (Batch<E>, u64) {
     let taken = buffered.len().div_ceil(2);
     let (mut later, mut kept) = (HashSet::new(), Vec::new());
-    for event in incoming.iter() {
+    for event in incoming {
         later.insert(key(event));
     }
     for (index, batch) in buffered.iter().enumerate().rev() {

@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use store_core::{Schema, Store};
 
 /// Follows the advice to look for the data.
-pub(crate) const IF_MISSING: &str = "If the data is lost, run `init --from BACKUP`, which gives up all later writes. Only if the service has never existed, run `init`";
+pub(crate) const IF_MISSING: &str = "If the data is lost, run `init --from BACKUP`, which gives up all later writes. Only if the \
+    service has never existed, run `init`";
 
 pub(crate) fn describe_creation<S: Schema>(store: &Store<S>) -> String {
     let (view, stats) = (store.view(), store.stats());

@@ -57,7 +57,7 @@ pub struct MemberSettings {
 impl MemberSettings {
     /// Returns the builder of the member, on which you can set anything else, such as a key. Pass it to [`start`](Self::start).
     ///
-    /// The member finds its ID as [`Raft::builder_at`] describes. Logs a warning if `--create` is set.
+    /// The member finds its ID as [`proposer_raft::Raft::builder_at`] describes. Logs a warning if `--create` is set.
     ///
     /// # Errors
     /// If the list or the address is missing, or the force is malformed.

@@ -200,7 +200,9 @@ async fn a_silent_stream_goes_stale_and_is_given_up() {
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(15)).await;
     assert!(!mirror.is_current());
-    mirror.changed().await.unwrap();
+    while mirror.last_error().is_none() {
+        mirror.changed().await.unwrap();
+    }
     assert_has(&mirror.last_error().unwrap(), "the stream is silent");
 }
 

@@ -4,16 +4,13 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::{SALVAGE_ADVICE, Vault, has_data, has_log};
+use proposer::log::{Vault, has_data, has_log};
 use proposer::{Journal, StartError};
 use store_core::{Changes, Schema, Store};
 
 use crate::creation::{IF_MISSING, describe_creation};
 use crate::settings::StoreSettings;
 use crate::{Result, input};
-
-const SALVAGE: &str = "Do not cut or remove any file. Move the directory aside, and copy your newest backup into it under the name `backup`, \
-    if you have one. Then run `init --from DIRECTORY`. This keeps everything that can be rebuilt, gives up the rest, and begins a new epoch";
 
 type Log<S> = Journal<Changes<S>>;
 
@@ -100,10 +97,11 @@ fn expect_no_data(dir: &Path) -> Result {
     Ok(())
 }
 
-/// Replaces the library's advice for damage, which names a function.
+/// The library's advice for damage names a function, so this adds the subcommand.
 fn advise(error: StartError) -> Box<dyn std::error::Error + Send + Sync> {
-    match error.to_string().split_once(SALVAGE_ADVICE) {
-        Some((damage, rest)) => format!("{damage}{SALVAGE}{rest}").into(),
-        None => error.into(),
+    if error.is_damage() {
+        let step = "To salvage it with this program, move the directory aside, and run `init --from DIRECTORY`";
+        return format!("{error}. {step}").into();
     }
+    error.into()
 }

@@ -49,12 +49,12 @@ fn opening_never_creates_and_creating_never_opens() {
     assert_refused(
         Ledger::new(site.database().create()),
         TablesExist,
-        "open them",
+        "start the service",
     );
     assert_refused(
         Ledger::new(site.database().create_from(Cursor::new(backup(&store)))),
         TablesExist,
-        "open them",
+        "start the service",
     );
     assert_eq!(latest(&site.open()), ["a"]);
 }

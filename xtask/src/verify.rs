@@ -180,7 +180,11 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
             checks::operator()?.run(0..1)
         }
         What::Postgres { minutes, seed } => {
-            let checks = vec![checks::postgres_cases()?, checks::postgres()?];
+            let checks = vec![
+                checks::postgres_cases()?,
+                checks::postgres_limits()?,
+                checks::postgres()?,
+            ];
             gate(checks, *minutes, seed.unwrap_or_else(random_seed))
         }
         What::Upgrade => upgrade::run(),

@@ -212,6 +212,11 @@ pub(super) fn postgres_cases() -> Result<Check> {
     Ok(Check::new("postgres cases", Unit::Once, 0, commands))
 }
 
+pub(super) fn postgres_limits() -> Result<Check> {
+    let command = tests(DEBUG, "--test postgres", "limits:: --ignored")?;
+    Ok(Check::new("postgres limits", Unit::Once, 0, [command]))
+}
+
 pub(super) fn operator() -> Result<Check> {
     let command = tests(DEBUG, "--test raft", "operator_example:: --include-ignored")?;
     Ok(Check::new("operator", Unit::Once, 0, [command]))

@@ -6,7 +6,7 @@ use proposer::{CompactionLimit, HistoryError, Proposer as _, RequestError, Versi
 use proposer_testing::Flow;
 use statehouse::prelude::*;
 
-use crate::ledger::{Ledger, Line, Written, backup, texts, try_write, write};
+use crate::ledger::{Ledger, Line, Written, large_backup, texts, try_write, write};
 use crate::support::{await_lead, calm, hasty, latest, site, until};
 
 fn rewrite(store: &Ledger, text: &str) -> Version {
@@ -125,14 +125,6 @@ fn a_watch_resumes_from_the_table_on_a_new_instance() {
         other.compact_now(),
         Err(RequestError::NotLeader { .. })
     ));
-}
-
-fn large_backup(megabytes: usize) -> Vec<u8> {
-    let source = Ledger::new(Loopback::new()).unwrap();
-    for _ in 0..megabytes {
-        write(&source, &"x".repeat(1_000_000));
-    }
-    backup(&source)
 }
 
 #[test]

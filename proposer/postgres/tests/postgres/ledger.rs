@@ -81,3 +81,11 @@ pub(crate) fn texts(view: &Snapshot<Tables>) -> Vec<String> {
 pub(crate) fn backup(store: &Ledger) -> Vec<u8> {
     store.backup().to_writer(Vec::new()).wait().unwrap().0
 }
+
+pub(crate) fn large_backup(megabytes: usize) -> Vec<u8> {
+    let source = Ledger::new(Loopback::new()).unwrap();
+    for _ in 0..megabytes {
+        write(&source, &"x".repeat(1_000_000));
+    }
+    backup(&source)
+}

@@ -7,6 +7,7 @@ mod faults;
 mod fence;
 mod going_back;
 mod ledger;
+mod limits;
 mod logins;
 mod outages;
 mod releases;

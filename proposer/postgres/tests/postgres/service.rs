@@ -151,6 +151,27 @@ fn the_leaders_work_and_the_quota_pass_to_the_next_leader() {
     });
 }
 
+#[test]
+fn a_reconciler_runs_only_on_the_leader_and_the_next_leader_finishes_its_work() {
+    let (site, runtime) = (site!(), Runtime::new().unwrap());
+    let (stores, (report, runs)) = ([site.create(), site.open()], mpsc::channel());
+    for (at, store) in stores.iter().enumerate() {
+        let report = report.clone();
+        let work = move |item: Item<Line>| {
+            report.send((at, item.term.unwrap())).unwrap();
+            std::future::pending::<Result<Next, Failure>>()
+        };
+        runtime.spawn(Reconciler::new(store, Query::all()).run(work));
+    }
+    write(&stores[0], "a");
+    let first = await_lead(&stores[0]);
+    assert_eq!(runs.recv_timeout(PATIENCE).unwrap(), (0, first));
+    stores[0].close();
+    let second = await_lead(&stores[1]);
+    assert_eq!(runs.recv_timeout(PATIENCE).unwrap(), (1, second));
+    assert!(second > first);
+}
+
 fn run(socket: &Path, line: &str) -> Result<String, String> {
     let (words, mut out) = (line.split(' '), Vec::new());
     let result = match line.split(' ').next() {

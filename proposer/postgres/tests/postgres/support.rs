@@ -173,16 +173,22 @@ impl Drop for Transaction {
 }
 
 #[track_caller]
-pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn until<T>(what: &str, attempt: impl FnMut() -> Option<T>) -> T {
+    until_within(PATIENCE, what, attempt)
+}
+
+#[track_caller]
+pub(crate) fn until_within<T>(
+    limit: Duration,
+    what: &str,
+    mut attempt: impl FnMut() -> Option<T>,
+) -> T {
     let began = Instant::now();
     loop {
         if let Some(result) = attempt() {
             return result;
         }
-        assert!(
-            began.elapsed() < PATIENCE,
-            "timeout while waiting for {what}"
-        );
+        assert!(began.elapsed() < limit, "timeout while waiting for {what}");
         thread::sleep(Duration::from_millis(5));
     }
 }

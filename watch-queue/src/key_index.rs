@@ -7,34 +7,77 @@
 //!
 //! Selectors that begin with the same conditions share their branches. Empty branches and dimensions are removed, so an event is only
 //! asked for the keys of dimensions that a selector names.
+//!
+//! A branch names its selectors by the number of a list. So only [`KeyIndex`] is generic, and the search is compiled once.
 
 use std::collections::HashMap;
 use std::ptr;
 use std::sync::Arc;
 
-use crate::Topics;
 use crate::interval_tree::{Collection, IntervalTree};
 use crate::selector::{KeyCondition, Keys};
 
-/// The conditions on one dimension. A value of type `V` stands for a selector.
-pub(crate) struct Dimension<V> {
+/// The selectors of one topic. A value of type `V` stands for a selector.
+pub(crate) struct KeyIndex<V> {
+    dimensions: Vec<Dimension>,
+    /// Each has the selectors of one branch, or is unused.
+    lists: Vec<Vec<V>>,
+    unused: Vec<usize>,
+}
+
+/// The conditions on one dimension.
+struct Dimension {
     number: usize,
-    keys: HashMap<Arc<[u8]>, Branch<V>>,
-    ranges: IntervalTree<Arc<[u8]>, Branch<V>>,
+    keys: HashMap<Arc<[u8]>, Branch>,
+    ranges: IntervalTree<Arc<[u8]>, Branch>,
 }
 
 /// The selectors that have one condition in common, and all conditions before it.
-struct Branch<V> {
-    /// Those without a further condition.
-    values: Vec<V>,
-    further: Vec<Dimension<V>>,
+#[derive(Default)]
+struct Branch {
+    /// The list of those without a further condition.
+    list: Option<usize>,
+    further: Vec<Dimension>,
 }
 
-/// Updates the values of the selectors that have exactly these conditions. There must be at least one condition.
-pub(crate) fn update<V>(
-    dimensions: &mut Vec<Dimension<V>>,
+/// Visits the keys of an event in a dimension, like [`Topics::keys_in`](crate::Topics::keys_in).
+type KeysIn<'a> = dyn Fn(usize, &mut dyn FnMut(&[u8])) + 'a;
+
+impl<V> KeyIndex<V> {
+    /// Updates the values of the selectors that have exactly these conditions. There must be at least one condition.
+    pub(crate) fn update(
+        &mut self,
+        conditions: &[KeyCondition],
+        update_values: &mut dyn FnMut(&mut Vec<V>),
+    ) {
+        let (lists, unused) = (&mut self.lists, &mut self.unused);
+        update(&mut self.dimensions, conditions, &mut |list| {
+            let at = list.take().or_else(|| unused.pop()).unwrap_or(lists.len());
+            if at == lists.len() {
+                lists.push(Vec::new());
+            }
+            update_values(&mut lists[at]);
+            if lists[at].is_empty() {
+                lists[at] = Vec::new();
+                unused.push(at);
+            } else {
+                *list = Some(at);
+            }
+        });
+    }
+
+    /// Visits the values of the selectors that an event meets, each once.
+    pub(crate) fn visit(&self, keys_in: &KeysIn<'_>, mut visit_values: impl FnMut(&[V])) {
+        visit(&self.dimensions, keys_in, &mut |list| {
+            visit_values(&self.lists[list]);
+        });
+    }
+}
+
+fn update(
+    dimensions: &mut Vec<Dimension>,
     conditions: &[KeyCondition],
-    update_values: &mut dyn FnMut(&mut Vec<V>),
+    update_list: &mut dyn FnMut(&mut Option<usize>),
 ) {
     let (first, rest) = conditions
         .split_first()
@@ -51,9 +94,9 @@ pub(crate) fn update<V>(
         });
         dimensions.len() - 1
     });
-    let mut update_branch = |branch: &mut Branch<V>| match rest {
-        [] => update_values(&mut branch.values),
-        _ => update(&mut branch.further, rest, update_values),
+    let mut update_branch = |branch: &mut Branch| match rest {
+        [] => update_list(&mut branch.list),
+        _ => update(&mut branch.further, rest, update_list),
     };
     let Dimension { keys, ranges, .. } = &mut dimensions[at];
     match &first.keys {
@@ -71,15 +114,10 @@ pub(crate) fn update<V>(
     }
 }
 
-/// Visits the values of the selectors that an event meets, each once.
-pub(crate) fn visit<V>(
-    dimensions: &[Dimension<V>],
-    event: &impl Topics,
-    visit_values: &mut dyn FnMut(&[V]),
-) {
+fn visit(dimensions: &[Dimension], keys_in: &KeysIn<'_>, visit_list: &mut dyn FnMut(usize)) {
     for dimension in dimensions {
         let mut branches = Vec::new();
-        event.keys_in(dimension.number, &mut |key| {
+        keys_in(dimension.number, &mut |key| {
             branches.extend(dimension.keys.get(key));
             let mut add = |branch| branches.push(branch);
             dimension.ranges.visit(key, &mut add);
@@ -88,23 +126,32 @@ pub(crate) fn visit<V>(
         branches.sort_unstable_by_key(|branch| ptr::from_ref(*branch));
         branches.dedup_by_key(|branch| ptr::from_ref(*branch));
         for branch in branches {
-            visit_values(&branch.values);
-            visit(&branch.further, event, visit_values);
+            if let Some(list) = branch.list {
+                visit_list(list);
+            }
+            visit(&branch.further, keys_in, visit_list);
         }
     }
 }
 
-impl<V> Default for Branch<V> {
+impl<V> Default for KeyIndex<V> {
     fn default() -> Self {
         Self {
-            values: Vec::new(),
-            further: Vec::new(),
+            dimensions: Vec::new(),
+            lists: Vec::new(),
+            unused: Vec::new(),
         }
     }
 }
 
-impl<V> Collection for Branch<V> {
+impl<V> Collection for KeyIndex<V> {
     fn is_empty(&self) -> bool {
-        self.values.is_empty() && self.further.is_empty()
+        self.dimensions.is_empty()
+    }
+}
+
+impl Collection for Branch {
+    fn is_empty(&self) -> bool {
+        self.list.is_none() && self.further.is_empty()
     }
 }

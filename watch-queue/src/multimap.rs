@@ -1,25 +1,33 @@
-//! A concurrent map from a key to several values: `dashmap`, or a map behind one loom mutex in `tests/loom.rs`.
+//! A concurrent map from a key to a collection of values: `dashmap`, or a map behind one loom mutex in `tests/loom.rs`.
 //!
 //! Loom cannot see the locks inside `dashmap`. One mutex around the whole map allows fewer interleavings than a lock per
 //! shard, but in both, everything that the registry does to one key is atomic.
 
 use std::hash::Hash;
 
+use crate::interval_tree::Collection;
+
+impl<V> Collection for Vec<V> {
+    fn is_empty(&self) -> bool {
+        Self::is_empty(self)
+    }
+}
+
 #[cfg(not(all(loom, test)))]
 mod map {
-    use super::Hash;
+    use super::{Collection, Hash};
     use dashmap::DashMap;
 
     /// The values of each key. A key without values is removed.
-    pub(crate) struct Multimap<K: Eq + Hash, V>(DashMap<K, Vec<V>>);
+    pub(crate) struct Multimap<K: Eq + Hash, V>(DashMap<K, V>);
 
-    impl<K: Eq + Hash, V> Multimap<K, V> {
+    impl<K: Eq + Hash, V: Collection> Multimap<K, V> {
         pub(crate) fn new() -> Self {
             Self(DashMap::new())
         }
 
         /// Updates the values of a key. Creates the key if it is missing, and removes it if no values remain.
-        pub(crate) fn update<T>(&self, key: &K, update: impl FnOnce(&mut Vec<V>) -> T) -> T
+        pub(crate) fn update<T>(&self, key: &K, update: impl FnOnce(&mut V) -> T) -> T
         where
             K: Clone,
         {
@@ -34,7 +42,7 @@ mod map {
         }
 
         /// Reads the values of a key, if it exists.
-        pub(crate) fn read(&self, key: &K, read: impl FnOnce(&[V])) {
+        pub(crate) fn read(&self, key: &K, read: impl FnOnce(&V)) {
             if let Some(values) = self.0.get(key) {
                 read(&values);
             }
@@ -45,7 +53,7 @@ mod map {
         }
 
         /// Reads the values of each key.
-        pub(crate) fn for_each(&self, mut read: impl FnMut(&[V])) {
+        pub(crate) fn for_each(&self, mut read: impl FnMut(&V)) {
             for values in &self.0 {
                 read(&values);
             }
@@ -55,18 +63,18 @@ mod map {
 
 #[cfg(all(loom, test))]
 mod map {
-    use super::Hash;
+    use super::{Collection, Hash};
     use crate::sync::{Mutex, lock};
     use std::collections::HashMap;
 
-    pub(crate) struct Multimap<K: Eq + Hash, V>(Mutex<HashMap<K, Vec<V>>>);
+    pub(crate) struct Multimap<K: Eq + Hash, V>(Mutex<HashMap<K, V>>);
 
-    impl<K: Eq + Hash, V> Multimap<K, V> {
+    impl<K: Eq + Hash, V: Collection> Multimap<K, V> {
         pub(crate) fn new() -> Self {
             Self(Mutex::new(HashMap::new()))
         }
 
-        pub(crate) fn update<T>(&self, key: &K, update: impl FnOnce(&mut Vec<V>) -> T) -> T
+        pub(crate) fn update<T>(&self, key: &K, update: impl FnOnce(&mut V) -> T) -> T
         where
             K: Clone,
         {
@@ -78,7 +86,7 @@ mod map {
             result
         }
 
-        pub(crate) fn read(&self, key: &K, read: impl FnOnce(&[V])) {
+        pub(crate) fn read(&self, key: &K, read: impl FnOnce(&V)) {
             if let Some(values) = lock(&self.0).get(key) {
                 read(values);
             }
@@ -88,7 +96,7 @@ mod map {
             lock(&self.0).contains_key(key)
         }
 
-        pub(crate) fn for_each(&self, mut read: impl FnMut(&[V])) {
+        pub(crate) fn for_each(&self, mut read: impl FnMut(&V)) {
             for values in lock(&self.0).values() {
                 read(values);
             }

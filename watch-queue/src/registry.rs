@@ -9,10 +9,11 @@
 //! counter makes both atomic: a subscription takes part only in publications that were counted after it had entered all
 //! its keys.
 
+use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 
 use crate::deferred::Deferred;
-use crate::key_index::{self, Dimension};
+use crate::key_index::KeyIndex;
 use crate::multimap::Multimap;
 use crate::options::BookmarkInterval;
 use crate::subscription::{Key, List, Location, Subscription};
@@ -22,8 +23,8 @@ use crate::{Options, Position, RecvError, Selector, Topics};
 
 /// All subscriptions of a queue.
 pub(crate) struct Registry<E: Topics> {
-    subscriptions: Multimap<Key<E::Topic>, Entry<E>>,
-    selectors: Multimap<E::Topic, Dimension<Entry<E>>>,
+    subscriptions: Multimap<Key<E::Topic>, Vec<Entry<E>>>,
+    selectors: Multimap<E::Topic, KeyIndex<Entry<E>>>,
     subscribers: AtomicUsize,
     /// Number of subscriptions in `selectors`. At 0, a publication skips that map.
     selecting: AtomicUsize,
@@ -143,12 +144,18 @@ impl<E: Topics> Registry<E> {
 
     /// Returns each sheddable subscription that may have a buffer, once.
     pub(crate) fn sheddable(&self) -> Vec<Arc<Subscription<E>>> {
-        let mut all = Vec::new();
-        self.visit_all(|it| all.extend(it.is_sheddable.then(|| Arc::clone(it))));
+        let (mut all, mut seen) = (Vec::new(), HashSet::new());
+        self.visit_all(|it| {
+            if it.is_sheddable && seen.insert(Arc::as_ptr(it).addr()) {
+                all.push(Arc::clone(it));
+            }
+        });
         // Last, because a subscription enters this list before it leaves the map.
-        all.extend(lock(&self.ended).iter().filter_map(Weak::upgrade));
-        all.sort_unstable_by_key(Arc::as_ptr);
-        all.dedup_by_key(|it| Arc::as_ptr(it));
+        for ended in &*lock(&self.ended) {
+            if seen.insert(ended.as_ptr().addr()) {
+                all.extend(ended.upgrade());
+            }
+        }
         all
     }
 
@@ -156,8 +163,8 @@ impl<E: Topics> Registry<E> {
     fn update(&self, list: &List<E::Topic>, update: &mut dyn FnMut(&mut Vec<Entry<E>>)) {
         match list {
             List::Of(key) => self.subscriptions.update(key, update),
-            List::Selected(selector) => self.selectors.update(&selector.topic, |dimensions| {
-                key_index::update(dimensions, &selector.conditions, update);
+            List::Selected(selector) => self.selectors.update(&selector.topic, |index| {
+                index.update(&selector.conditions, update);
             }),
         }
     }
@@ -230,12 +237,15 @@ impl<E: Topics> Registry<E> {
         event: &E,
         mut visit: impl FnMut(&Arc<Subscription<E>>),
     ) {
-        self.selectors.read(topic, |dimensions| {
-            key_index::visit(dimensions, event, &mut |entries| {
-                for entry in entries {
-                    visit(&entry.subscription);
-                }
-            });
+        self.selectors.read(topic, |index| {
+            index.visit(
+                &|dimension, keys| event.keys_in(dimension, keys),
+                |entries| {
+                    for entry in entries {
+                        visit(&entry.subscription);
+                    }
+                },
+            );
         });
     }
 

@@ -79,35 +79,14 @@ impl<E: Topics> Subscription<E> {
         options: Options<E>,
         number: u64,
     ) -> Self {
-        let (everything, selectors) = (selectors.is_none(), selectors.unwrap_or_default());
-        let is_plain = |selector: &Selector<_>| selector.conditions.is_empty();
         let bookmarks = options.bookmarks;
         let bookmark = bookmarks.map(|interval| Key::Bookmark(interval, interval.slot(number)));
-        let unconditional = if everything {
-            Some(Key::Always)
-        } else if selectors.iter().any(is_plain) {
-            None
-        } else {
-            Some(Key::Other)
-        };
-        let selected = selectors.into_iter().map(|selector| {
-            if is_plain(&selector) {
-                List::Of(Key::Topic(selector.topic))
-            } else {
-                List::Selected(Box::new(selector))
-            }
-        });
-        let keys = unconditional.into_iter().chain(bookmark);
-        let locations = keys.map(List::Of).chain(selected).map(|list| Location {
-            list,
-            index: AtomicUsize::new(0),
-        });
         let has_fast_path =
             options.predicate.is_none() && matches!(options.lag, Lag::Close | Lag::DropOldest);
         let buffer = Buffer::new(options.capacity, options.lag, options.after);
         Self {
-            locations: locations.collect(),
-            wants_everything: everything,
+            wants_everything: selectors.is_none(),
+            locations: locations(selectors, bookmark),
             bookmarks,
             predicate: options.predicate,
             has_fast_path,
@@ -296,4 +275,30 @@ impl<E: Topics> Subscription<E> {
             self.room.notify_all();
         }
     }
+}
+
+/// Returns where the registry keeps a subscription. It depends only on the type of the topics, which many types of events share.
+fn locations<T>(
+    selectors: Option<Vec<Selector<T>>>,
+    bookmark: Option<Key<T>>,
+) -> Box<[Location<T>]> {
+    let is_plain = |selector: &Selector<_>| selector.conditions.is_empty();
+    let unconditional = match &selectors {
+        None => Some(Key::Always),
+        Some(selectors) if selectors.iter().any(is_plain) => None,
+        Some(_) => Some(Key::Other),
+    };
+    let selected = selectors.unwrap_or_default().into_iter().map(|selector| {
+        if is_plain(&selector) {
+            List::Of(Key::Topic(selector.topic))
+        } else {
+            List::Selected(Box::new(selector))
+        }
+    });
+    let keys = unconditional.into_iter().chain(bookmark);
+    let locations = keys.map(List::Of).chain(selected).map(|list| Location {
+        list,
+        index: AtomicUsize::new(0),
+    });
+    locations.collect()
 }

@@ -100,6 +100,10 @@ pub mod plumbing;
 #[doc(hidden)]
 pub mod offline;
 
+#[cfg(all(debug_assertions, feature = "derive"))]
+#[doc(hidden)]
+pub mod precompiled;
+
 pub use commit::base_of::BaseOf;
 #[doc(hidden)]
 pub use commit::loan::Loan;

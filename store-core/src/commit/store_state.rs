@@ -149,6 +149,12 @@ impl<S: Schema> StoreState<S> {
     ) -> T {
         let mut pipeline = self.pipeline();
         let decision = decide(&mut pipeline, &mut after.effects);
+        self.carry_out(pipeline, after);
+        decision
+    }
+
+    /// The part of a step that does not depend on its decision, and so is compiled once.
+    fn carry_out(&self, mut pipeline: MutexGuard<'_, Pipeline<S>>, after: &mut AfterStep<'_, S>) {
         pipeline.admit_task(&mut after.effects);
         if let Some(root) = after.effects.publish.take() {
             self.committed.store(root);
@@ -162,7 +168,6 @@ impl<S: Schema> StoreState<S> {
             self.room.notify_all();
         }
         self.tell_watchers(after, unread_bytes_max);
-        decision
     }
 
     /// Runs a single step of the pipeline, with all its effects.

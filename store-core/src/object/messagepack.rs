@@ -43,19 +43,6 @@ use crate::object::purpose::storing;
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 
-/// Compiles serde's code for the `Meta` that each table has. Nothing calls this function: a debug build reuses the instances of generic
-/// code that a dependency has, so a user's crate need not compile them after each edit. `cargo xtask ci packages` checks the effect.
-#[cfg(debug_assertions)]
-#[doc(hidden)]
-pub fn precompile(bytes: &mut Vec<u8>) -> bool {
-    use crate::object::meta::Meta;
-
-    decode::<Meta>(bytes).is_ok_and(|meta| {
-        encode(&meta, bytes);
-        encode_checked(&meta, bytes).is_ok() && measure(&meta).is_ok() && encoded_len(&meta) > 0
-    })
-}
-
 /// Checks that an object can be encoded, for [`Object::check_encoding`](crate::Object::check_encoding).
 ///
 /// # Errors

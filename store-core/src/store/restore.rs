@@ -374,7 +374,7 @@ fn not_committed(error: &TransactionError<Infallible>) -> String {
     match error {
         TransactionError::Aborted(AbortReason::TooLarge { size, max }) => format!(
             "the backup differs from the current state by {size} bytes, and the log takes {max} at most; nothing was changed. Start a \
-             new store from the backup instead, with `Journal::bootstrap_from` or `RaftBuilder::backup`"
+             new store from the backup instead, with `init --from`, `Journal::bootstrap_from`, `Database::create_from` or `RaftBuilder::backup`"
         ),
         TransactionError::Aborted(AbortReason::NoSpace { path, bytes }) => format!(
             "the disk of {path} has no room for a transaction of {bytes} bytes and the restored state; nothing was changed. Free space \

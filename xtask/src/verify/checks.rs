@@ -160,7 +160,14 @@ pub(super) fn cluster() -> Result<Check> {
 
 fn cluster_events() -> Result<Check> {
     let command = tests(CLUSTER, "--lib", "each_kind_of_event_occurs --ignored")?;
-    Ok(Check::new("cluster events", Unit::Once, 0, [command]))
+    // A seed of this simulation takes long, so the row `cluster` has time for only a few.
+    let forces = tests(CLUSTER, "--lib", "simulation::no_force")?.env("SIMULATION_SEEDS", "8");
+    Ok(Check::new(
+        "cluster events",
+        Unit::Once,
+        0,
+        [command, forces],
+    ))
 }
 
 /// Returns the simulations of power losses in one test program, or in all.

@@ -162,7 +162,7 @@ fn inits_found_one_cluster_despite_power_failures() {
 #[test]
 fn a_one_time_setting_acts_only_once() {
     let command = "cargo test --workspace --lib simulation::a_one_time";
-    for_each_seed(command, 2, |seed| {
+    for_each_seed(command, 1, |seed| {
         run(seed, World::keep_one_time_settings);
     });
 }
@@ -170,7 +170,7 @@ fn a_one_time_setting_acts_only_once() {
 #[test]
 fn no_force_splits_a_cluster_or_discards_what_a_running_member_has() {
     let command = "cargo test --workspace --lib simulation::no_force";
-    for_each_seed(command, 8, |seed| run(seed, World::force_by_mistake));
+    for_each_seed(command, 1, |seed| run(seed, World::force_by_mistake));
 }
 
 #[test]

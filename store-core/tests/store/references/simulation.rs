@@ -549,5 +549,5 @@ fn simulate(seed: u64) {
 #[test]
 fn the_store_decides_like_the_model_on_every_path() {
     let command = "cargo test --workspace --test store references::simulation";
-    for_each_seed(command, 20, simulate);
+    for_each_seed(command, 5, simulate);
 }

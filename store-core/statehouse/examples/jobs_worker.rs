@@ -26,7 +26,14 @@ impl RemoteCommand for Request {
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() {
+    if let Err(error) = work().await {
+        eprintln!("error: {error}");
+        std::process::exit(1);
+    }
+}
+
+async fn work() -> Result<(), Box<dyn std::error::Error>> {
     let client = Client::new(std::env::args().skip(1))?;
     let mut jobs = client.mirror::<Job>("/workers/bee/events").await?;
     loop {

@@ -200,8 +200,9 @@ impl Driver<'_> {
             return trouble;
         }
         Trouble::incompatible(format!(
-            "the database has gone back in time, and lacks writes that this instance has up to version {version}. To keep them, save a \
-             backup from this instance with `--allow-stale`. A restart gives them up, and continues with the state in the database"
+            "the database has gone back in time, and lacks writes that this instance has up to version {version}. They last only as \
+             long as this process: if it keeps running, save a backup from it with `--allow-stale`. A restart continues with the state in \
+             the database"
         ))
     }
 

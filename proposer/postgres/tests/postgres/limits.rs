@@ -26,7 +26,7 @@ fn the_leader_removes_only_unread_letters_and_instances_that_are_gone() {
 }
 
 #[test]
-#[ignore = "needs 8 GB of memory: cargo xtask verify postgres"]
+#[ignore = "needs 5 GB of memory, and several minutes: cargo xtask verify postgres"]
 fn a_restore_at_the_limit_reaches_a_follower_and_a_new_instance() {
     const MEGABYTES: usize = (1023 << 20) / 1_000_000;
     let site = site!(own_server);

@@ -87,7 +87,8 @@ fn has_journal(dir: &Path) -> Result<bool> {
 
 fn expect_no_data(dir: &Path) -> Result {
     if has_journal(dir)? {
-        let advice = "To go back to a backup, which gives up all later writes, use `restore`, or choose an empty directory";
+        let advice = "If it is damaged, move it aside, and salvage it with `--from`. To go back to a backup, which gives up all later \
+            writes, use `restore`, or choose an empty directory";
         return Err(format!(
             "{}: the service exists already; start it without `init`. {advice}",
             dir.display()

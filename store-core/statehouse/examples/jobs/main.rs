@@ -182,7 +182,8 @@ async fn serve(store: &Store<Tables>, address: &str, shutdown: &Shutdown) -> Res
         .layer(axum::middleware::from_fn(problem_details))
         .merge(statehouse::inspect::probes(store)) // `/healthz` and `/readyz`.
         .nest_service("/inspect", inspector.stop_on(shutdown.begun()).router());
-    let listener = tokio::net::TcpListener::bind(address).await?;
+    let listener = tokio::net::TcpListener::bind(address).await;
+    let listener = listener.map_err(|error| format!("cannot listen at {address}: {error}"))?;
     tokio::select! {
         served = axum::serve(listener, routes).with_graceful_shutdown(shutdown.begun()) => served?,
         () = shutdown.deadline() => {} // A stalled client would block the shutdown forever.

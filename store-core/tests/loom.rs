@@ -179,8 +179,8 @@ fn a_relay_wakes_every_blocked_thread_with_its_own_verdict() {
             .map(|(ticket, verdict)| thread::spawn(move || assert_eq!(ticket.wait(), verdict)));
         thread::yield_now();
         let (relay, [first, second, third]) = (Arc::new(Relay::default()), ended);
-        relay.complete_all([first, second].into_iter());
-        relay.complete_all([(Arc::default(), Verdict::Committed), third].into_iter());
+        relay.complete_all(&mut [first, second].into_iter());
+        relay.complete_all(&mut [(Arc::default(), Verdict::Committed), third].into_iter());
         for waiter in waiters {
             waiter.join().unwrap();
         }

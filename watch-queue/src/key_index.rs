@@ -22,7 +22,7 @@ pub(crate) struct KeyIndex<V> {
     dimensions: Vec<Dimension>,
     /// Each has the selectors of one branch, or is unused.
     lists: Vec<Vec<V>>,
-    unused: Vec<usize>,
+    unused: Vec<u32>,
 }
 
 /// The conditions on one dimension.
@@ -36,7 +36,7 @@ struct Dimension {
 #[derive(Default)]
 struct Branch {
     /// The list of those without a further condition.
-    list: Option<usize>,
+    list: Option<u32>,
     further: Vec<Dimension>,
 }
 
@@ -52,16 +52,21 @@ impl<V> KeyIndex<V> {
     ) {
         let (lists, unused) = (&mut self.lists, &mut self.unused);
         update(&mut self.dimensions, conditions, &mut |list| {
-            let at = list.take().or_else(|| unused.pop()).unwrap_or(lists.len());
-            if at == lists.len() {
+            let number = list.take().or_else(|| unused.pop()).unwrap_or_else(|| {
+                if lists.len() == lists.capacity() {
+                    // Doubling would make an idle subscriber noticeably larger.
+                    lists.reserve_exact(1 + lists.len() / 8);
+                }
                 lists.push(Vec::new());
-            }
-            update_values(&mut lists[at]);
-            if lists[at].is_empty() {
-                lists[at] = Vec::new();
-                unused.push(at);
+                u32::try_from(lists.len() - 1).expect("fewer than 2^32 selectors fit into memory")
+            });
+            let values = &mut lists[number as usize];
+            update_values(values);
+            if values.is_empty() {
+                *values = Vec::new();
+                unused.push(number);
             } else {
-                *list = Some(at);
+                *list = Some(number);
             }
         });
     }
@@ -77,7 +82,7 @@ impl<V> KeyIndex<V> {
 fn update(
     dimensions: &mut Vec<Dimension>,
     conditions: &[KeyCondition],
-    update_list: &mut dyn FnMut(&mut Option<usize>),
+    update_list: &mut dyn FnMut(&mut Option<u32>),
 ) {
     let (first, rest) = conditions
         .split_first()
@@ -127,7 +132,7 @@ fn visit(dimensions: &[Dimension], keys_in: &KeysIn<'_>, visit_list: &mut dyn Fn
         branches.dedup_by_key(|branch| ptr::from_ref(*branch));
         for branch in branches {
             if let Some(list) = branch.list {
-                visit_list(list);
+                visit_list(list as usize);
             }
             visit(&branch.further, keys_in, visit_list);
         }

@@ -15,12 +15,13 @@ pub(crate) const ENGINE: &str = "--test engine";
 pub(crate) const STORE_CORE: &str = "-p store-core -p statectl -p xtask --features tokio/test-util";
 
 /// The modules whose ignored tests need real Docker Engines, further clients or much time. Each has a command of `verify`.
-const ONLY_IN_VERIFY: [&str; 7] = [
+const ONLY_IN_VERIFY: [&str; 8] = [
     "docker::other_clients::",
     "engines::",
     "large_restore::full_size::",
     "machines::",
     "operator_example::full_size::",
+    "slow_limits::",
     "takeover::",
     "rolling_upgrade::",
 ];

@@ -220,7 +220,7 @@ pub(super) fn postgres_cases() -> Result<Check> {
 }
 
 pub(super) fn postgres_limits() -> Result<Check> {
-    let command = tests(DEBUG, "--test postgres", "limits:: --ignored")?;
+    let command = tests(DEBUG, "--test postgres", "slow_limits:: --ignored")?;
     Ok(Check::new("postgres limits", Unit::Once, 0, [command]))
 }
 

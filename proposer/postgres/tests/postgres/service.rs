@@ -152,7 +152,7 @@ fn the_leaders_work_and_the_quota_pass_to_the_next_leader() {
 }
 
 #[test]
-fn a_reconciler_runs_only_on_the_leader_and_the_next_leader_finishes_its_work() {
+fn a_reconciler_runs_only_on_the_leader_and_the_next_leader_repeats_its_work() {
     let (site, runtime) = (site!(), Runtime::new().unwrap());
     let (stores, (report, runs)) = ([site.create(), site.open()], mpsc::channel());
     for (at, store) in stores.iter().enumerate() {

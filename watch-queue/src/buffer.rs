@@ -14,9 +14,9 @@ use std::task::Waker;
 use crossbeam_channel::{Receiver, Sender, bounded};
 
 use crate::batch::Audience;
-use crate::latest;
+use crate::options::Policy;
 use crate::readers::Readers;
-use crate::{Batch, Lag, Position, RecvError, Topics, TryRecvError};
+use crate::{Batch, Position, RecvError, Topics, TryRecvError};
 
 /// Capacity that an empty buffer keeps, in publications of 24 bytes each. Enough for a reader that keeps up.
 const IDLE_CAPACITY: usize = 4;
@@ -26,7 +26,7 @@ pub(crate) struct Buffer<E: Topics> {
     batches: VecDeque<Batch<E>>,
     /// Whether the batch that was buffered last is a bookmark.
     ends_with_bookmark: bool,
-    lag: Lag<E>,
+    lag: Policy<E>,
     capacity: usize,
     after: Position,
     /// While batches are buffered: the reader has received everything up to here.
@@ -56,7 +56,7 @@ pub(crate) enum Outcome<E> {
 }
 
 impl<E: Topics> Buffer<E> {
-    pub(crate) const fn new(capacity: usize, lag: Lag<E>, after: Position) -> Self {
+    pub(crate) const fn new(capacity: usize, lag: Policy<E>, after: Position) -> Self {
         Self {
             batches: VecDeque::new(),
             ends_with_bookmark: false,
@@ -95,20 +95,20 @@ impl<E: Topics> Buffer<E> {
         if self.batches.len() >= self.capacity {
             match &self.lag {
                 _ if is_bookmark => return Outcome::Unwanted(batch),
-                Lag::Close => {
+                Policy::Close => {
                     // Never below `after`: the batches that fill the buffer lie between the two.
                     let resume_from = last;
                     return Outcome::Ended(self.end(RecvError::Lagged { resume_from }), batch);
                 }
-                Lag::DropOldest => {
+                Policy::DropOldest => {
                     let dropped = self.batches.pop_front();
                     let dropped = dropped.expect("a full buffer holds something");
                     self.missed += u64::from(!dropped.is_empty());
                     discarded.push(dropped);
                 }
-                Lag::Latest(key) => {
+                Policy::Latest(make_room) => {
                     let buffered = &mut self.batches;
-                    let make_room = || latest::make_room(buffered, key, &batch, discarded);
+                    let make_room = || make_room(buffered, &batch, discarded);
                     let Ok((merged, count)) = catch_unwind(AssertUnwindSafe(make_room)) else {
                         let at = batch.at;
                         return Outcome::Ended(self.end(RecvError::Panicked { at }), batch);
@@ -116,7 +116,7 @@ impl<E: Topics> Buffer<E> {
                     discarded.push(std::mem::replace(&mut batch, merged));
                     self.missed += count;
                 }
-                Lag::Block => return Outcome::Full(batch),
+                Policy::Block => return Outcome::Full(batch),
             }
         }
         if self.batches.capacity() == 0 {
@@ -160,7 +160,10 @@ impl<E: Topics> Buffer<E> {
         discarded: &mut Vec<Batch<E>>,
     ) -> Option<RecvError> {
         self.unread().next().filter(|oldest| *oldest <= position)?;
-        discarded.extend(self.clear());
+        let mut batches = self.clear();
+        while let Some(batch) = batches.pop_front() {
+            discarded.push(batch);
+        }
         let resume_from = self.received.max(self.after);
         // An earlier reason has promised the dropped batches.
         Some(*self.end.insert(RecvError::Lagged { resume_from }))
@@ -242,7 +245,7 @@ impl<E: Topics> Buffer<E> {
     /// Shrinks an empty buffer to the capacity that the next few batches need.
     fn shrink(&mut self) {
         if self.batches.capacity() > IDLE_CAPACITY {
-            self.batches.shrink_to(IDLE_CAPACITY.min(self.capacity));
+            self.batches = VecDeque::with_capacity(IDLE_CAPACITY.min(self.capacity));
         }
     }
 }

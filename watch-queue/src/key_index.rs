@@ -8,8 +8,9 @@
 //! Selectors that begin with the same conditions share their branches. Empty branches and dimensions are removed, so an event is only
 //! asked for the keys of dimensions that a selector names.
 //!
-//! A branch names its selectors by the number of a list. So only [`KeyIndex`] is generic, and the search is compiled once.
+//! A branch names its selectors by the number of a list. So only two methods are generic, and the search is compiled once.
 
+use std::any::Any;
 use std::collections::HashMap;
 use std::ptr;
 use std::sync::Arc;
@@ -17,13 +18,16 @@ use std::sync::Arc;
 use crate::interval_tree::{Collection, IntervalTree};
 use crate::selector::{KeyCondition, Keys};
 
-/// The selectors of one topic. A value of type `V` stands for a selector.
-pub(crate) struct KeyIndex<V> {
+/// The selectors of one topic. A value stands for a selector, and all calls must use the same type of values.
+#[derive(Default)]
+pub(crate) struct KeyIndex {
     dimensions: Vec<Dimension>,
-    /// Each has the selectors of one branch, or is unused.
-    lists: Vec<Vec<V>>,
+    /// A `Vec` of lists, unless it is new. Each has the values of one branch, or is unused.
+    lists: Option<Box<dyn Any + Send + Sync>>,
     unused: Vec<u32>,
 }
+
+const SAME_TYPE: &str = "all values of an index have the same type";
 
 /// The conditions on one dimension.
 struct Dimension {
@@ -43,14 +47,18 @@ struct Branch {
 /// Visits the keys of an event in a dimension, like [`Topics::keys_in`](crate::Topics::keys_in).
 type KeysIn<'a> = dyn Fn(usize, &mut dyn FnMut(&[u8])) + 'a;
 
-impl<V> KeyIndex<V> {
+impl KeyIndex {
     /// Updates the values of the selectors that have exactly these conditions. There must be at least one condition.
-    pub(crate) fn update(
+    pub(crate) fn update<V: Send + Sync + 'static>(
         &mut self,
         conditions: &[KeyCondition],
         update_values: &mut dyn FnMut(&mut Vec<V>),
     ) {
-        let (lists, unused) = (&mut self.lists, &mut self.unused);
+        let lists = self
+            .lists
+            .get_or_insert_with(|| Box::new(Vec::<Vec<V>>::new()));
+        let lists: &mut Vec<Vec<V>> = lists.downcast_mut().expect(SAME_TYPE);
+        let unused = &mut self.unused;
         update(&mut self.dimensions, conditions, &mut |list| {
             let number = list.take().or_else(|| unused.pop()).unwrap_or_else(|| {
                 if lists.len() == lists.capacity() {
@@ -72,9 +80,15 @@ impl<V> KeyIndex<V> {
     }
 
     /// Visits the values of the selectors that an event meets, each once.
-    pub(crate) fn visit(&self, keys_in: &KeysIn<'_>, mut visit_values: impl FnMut(&[V])) {
+    pub(crate) fn visit<V: 'static>(
+        &self,
+        keys_in: &KeysIn<'_>,
+        mut visit_values: impl FnMut(&[V]),
+    ) {
+        let Some(lists) = &self.lists else { return };
+        let lists: &Vec<Vec<V>> = lists.downcast_ref().expect(SAME_TYPE);
         visit(&self.dimensions, keys_in, &mut |list| {
-            visit_values(&self.lists[list]);
+            visit_values(&lists[list]);
         });
     }
 }
@@ -139,17 +153,7 @@ fn visit(dimensions: &[Dimension], keys_in: &KeysIn<'_>, visit_list: &mut dyn Fn
     }
 }
 
-impl<V> Default for KeyIndex<V> {
-    fn default() -> Self {
-        Self {
-            dimensions: Vec::new(),
-            lists: Vec::new(),
-            unused: Vec::new(),
-        }
-    }
-}
-
-impl<V> Collection for KeyIndex<V> {
+impl Collection for KeyIndex {
     fn is_empty(&self) -> bool {
         self.dimensions.is_empty()
     }

@@ -1,9 +1,21 @@
 //! The lag policy `Latest`: when the buffer is full, its older half is reduced to the latest event of each key.
 
 use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
 
-use crate::options::KeyOf;
 use crate::{Batch, Topics};
+
+/// Returns the key of an event. A later event supersedes an earlier one with the same key.
+pub(crate) type KeyOf<E> = Arc<dyn Fn(&E) -> <E as Topics>::Topic + Send + Sync>;
+
+/// [`make_room`] with its key function. Only a program that chooses a lag policy compiles it.
+pub(crate) type MakeRoom<E> = Arc<
+    dyn Fn(&mut VecDeque<Batch<E>>, &Batch<E>, &mut Vec<Batch<E>>) -> (Batch<E>, u64) + Send + Sync,
+>;
+
+pub(crate) fn by_key<E: Topics>(key: KeyOf<E>) -> MakeRoom<E> {
+    Arc::new(move |buffered, incoming, discarded| make_room(buffered, &key, incoming, discarded))
+}
 
 /// Removes the older half of a full buffer. Returns the incoming batch, preceded by the removed events that no later
 /// event supersedes, and the number of removed publications.
@@ -12,7 +24,7 @@ use crate::{Batch, Topics};
 ///
 /// # Complexity
 /// Linear in the number of buffered events, but runs only once per half buffer of publications.
-pub(crate) fn make_room<E: Topics>(
+fn make_room<E: Topics>(
     buffered: &mut VecDeque<Batch<E>>,
     key: &KeyOf<E>,
     incoming: &Batch<E>,

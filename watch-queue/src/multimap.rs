@@ -27,22 +27,21 @@ mod map {
         }
 
         /// Updates the values of a key. Creates the key if it is missing, and removes it if no values remain.
-        pub(crate) fn update<T>(&self, key: &K, update: impl FnOnce(&mut V) -> T) -> T
+        pub(crate) fn update(&self, key: &K, update: &mut dyn FnMut(&mut V))
         where
             K: Clone,
         {
             let mut values = self.0.entry(key.clone()).or_default();
-            let result = update(&mut values);
+            update(&mut values);
             let is_empty = values.is_empty();
             drop(values);
             if is_empty {
                 self.0.remove_if(key, |_, values| values.is_empty());
             }
-            result
         }
 
         /// Reads the values of a key, if it exists.
-        pub(crate) fn read(&self, key: &K, read: impl FnOnce(&V)) {
+        pub(crate) fn read(&self, key: &K, read: &mut dyn FnMut(&V)) {
             if let Some(values) = self.0.get(key) {
                 read(&values);
             }
@@ -53,7 +52,7 @@ mod map {
         }
 
         /// Reads the values of each key.
-        pub(crate) fn for_each(&self, mut read: impl FnMut(&V)) {
+        pub(crate) fn for_each(&self, read: &mut dyn FnMut(&V)) {
             for values in &self.0 {
                 read(&values);
             }
@@ -74,19 +73,18 @@ mod map {
             Self(Mutex::new(HashMap::new()))
         }
 
-        pub(crate) fn update<T>(&self, key: &K, update: impl FnOnce(&mut V) -> T) -> T
+        pub(crate) fn update(&self, key: &K, update: &mut dyn FnMut(&mut V))
         where
             K: Clone,
         {
             let mut map = lock(&self.0);
-            let result = update(map.entry(key.clone()).or_default());
+            update(map.entry(key.clone()).or_default());
             if map[key].is_empty() {
                 map.remove(key);
             }
-            result
         }
 
-        pub(crate) fn read(&self, key: &K, read: impl FnOnce(&V)) {
+        pub(crate) fn read(&self, key: &K, read: &mut dyn FnMut(&V)) {
             if let Some(values) = lock(&self.0).get(key) {
                 read(values);
             }
@@ -96,7 +94,7 @@ mod map {
             lock(&self.0).contains_key(key)
         }
 
-        pub(crate) fn for_each(&self, mut read: impl FnMut(&V)) {
+        pub(crate) fn for_each(&self, read: &mut dyn FnMut(&V)) {
             for values in lock(&self.0).values() {
                 read(values);
             }

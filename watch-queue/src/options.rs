@@ -3,13 +3,11 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::latest::{self, KeyOf, MakeRoom};
 use crate::{Position, Topics};
 
 /// Returns whether a subscriber wants an event.
 pub(crate) type Predicate<E> = Arc<dyn Fn(&E) -> bool + Send + Sync>;
-
-/// Returns the key of an event. A later event supersedes an earlier one with the same key.
-pub(crate) type KeyOf<E> = Arc<dyn Fn(&E) -> <E as Topics>::Topic + Send + Sync>;
 
 /// What to do when a subscriber's buffer is full and another publication arrives.
 #[non_exhaustive]
@@ -36,6 +34,15 @@ impl<E: Topics> Lag<E> {
     pub fn latest(key: impl Fn(&E) -> E::Topic + Send + Sync + 'static) -> Self {
         Self::Latest(Arc::new(key))
     }
+
+    fn into_policy(self) -> Policy<E> {
+        match self {
+            Self::Close => Policy::Close,
+            Self::DropOldest => Policy::DropOldest,
+            Self::Latest(key) => Policy::Latest(latest::by_key(key)),
+            Self::Block => Policy::Block,
+        }
+    }
 }
 
 impl<E: Topics> Clone for Lag<E> {
@@ -50,6 +57,21 @@ impl<E: Topics> Clone for Lag<E> {
 }
 
 impl<E: Topics> fmt::Debug for Lag<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.clone().into_policy().fmt(f)
+    }
+}
+
+/// A [`Lag`], as a buffer applies it.
+#[derive(Clone)]
+pub(crate) enum Policy<E> {
+    Close,
+    DropOldest,
+    Latest(MakeRoom<E>),
+    Block,
+}
+
+impl<E> fmt::Debug for Policy<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Close => "Close",
@@ -88,7 +110,7 @@ impl BookmarkInterval {
 /// Options of a subscription.
 pub struct Options<E: Topics> {
     pub(crate) capacity: usize,
-    pub(crate) lag: Lag<E>,
+    pub(crate) lag: Policy<E>,
     pub(crate) predicate: Option<Predicate<E>>,
     pub(crate) bookmarks: Option<BookmarkInterval>,
     pub(crate) after: Position,
@@ -110,7 +132,7 @@ impl<E: Topics> Options<E> {
     pub fn new() -> Self {
         Self {
             capacity: Self::CAPACITY_DEFAULT,
-            lag: Lag::Close,
+            lag: Policy::Close,
             predicate: None,
             bookmarks: None,
             after: Position::START,
@@ -128,7 +150,7 @@ impl<E: Topics> Options<E> {
     /// Sets what happens when the buffer is full.
     #[must_use]
     pub fn lag(mut self, lag: Lag<E>) -> Self {
-        self.lag = lag;
+        self.lag = lag.into_policy();
         self
     }
 

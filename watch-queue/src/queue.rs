@@ -89,7 +89,7 @@ impl<E: Topics> Queue<E> {
         at: Position,
         events: impl Into<Arc<[E]>>,
     ) -> Result<DeferredWakeups<E>, PublishError> {
-        let (_, delivery) = self.publish_at(|_| at, events.into(), Audience::Matching)?;
+        let (_, delivery) = self.publish_at(Some(at), events.into(), Audience::Matching)?;
         Ok(delivery)
     }
 
@@ -111,7 +111,7 @@ impl<E: Topics> Queue<E> {
         at: Position,
         events: impl Into<Arc<[E]>>,
     ) -> Result<DeferredWakeups<E>, PublishError> {
-        let (_, delivery) = self.publish_at(|_| at, events.into(), Audience::All)?;
+        let (_, delivery) = self.publish_at(Some(at), events.into(), Audience::All)?;
         Ok(delivery)
     }
 
@@ -125,20 +125,21 @@ impl<E: Topics> Queue<E> {
     /// # Panics
     /// Like [`Queue::publish`].
     pub fn append(&self, events: impl Into<Arc<[E]>>) -> Result<Position, PublishError> {
-        let (at, _delivery) = self.publish_at(Position::next, events.into(), Audience::Matching)?;
+        let (at, _delivery) = self.publish_at(None, events.into(), Audience::Matching)?;
         Ok(at)
     }
 
+    /// `None` stands for the next position.
     fn publish_at(
         &self,
-        position: impl FnOnce(Position) -> Position,
+        at: Option<Position>,
         events: Arc<[E]>,
         audience: Audience,
     ) -> Result<(Position, DeferredWakeups<E>), PublishError> {
         // Declared before the lock, so dropped after it: see `publication.rs`.
         let mut deferred = DeferredWakeups::of(events);
         let mut last = self.publish_lock.lock();
-        let at = position(*last);
+        let at = at.unwrap_or_else(|| last.next());
         if self.registry.is_closed() {
             return Err(PublishError::Closed);
         }

@@ -24,7 +24,7 @@ use crate::{Options, Position, RecvError, Selector, Topics};
 /// All subscriptions of a queue.
 pub(crate) struct Registry<E: Topics> {
     subscriptions: Multimap<Key<E::Topic>, Vec<Entry<E>>>,
-    selectors: Multimap<E::Topic, KeyIndex<Entry<E>>>,
+    selectors: Multimap<E::Topic, KeyIndex>,
     subscribers: AtomicUsize,
     /// Number of subscriptions in `selectors`. At 0, a publication skips that map.
     selecting: AtomicUsize,
@@ -163,7 +163,7 @@ impl<E: Topics> Registry<E> {
     fn update(&self, list: &List<E::Topic>, update: &mut dyn FnMut(&mut Vec<Entry<E>>)) {
         match list {
             List::Of(key) => self.subscriptions.update(key, update),
-            List::Selected(selector) => self.selectors.update(&selector.topic, |index| {
+            List::Selected(selector) => self.selectors.update(&selector.topic, &mut |index| {
                 index.update(&selector.conditions, update);
             }),
         }
@@ -206,7 +206,7 @@ impl<E: Topics> Registry<E> {
 
     /// Visits every subscription, at least once.
     pub(crate) fn visit_all(&self, mut visit: impl FnMut(&Arc<Subscription<E>>)) {
-        self.subscriptions.for_each(|entries| {
+        self.subscriptions.for_each(&mut |entries| {
             for entry in entries {
                 visit(&entry.subscription);
             }
@@ -237,10 +237,10 @@ impl<E: Topics> Registry<E> {
         event: &E,
         mut visit: impl FnMut(&Arc<Subscription<E>>),
     ) {
-        self.selectors.read(topic, |index| {
+        self.selectors.read(topic, &mut |index| {
             index.visit(
                 &|dimension, keys| event.keys_in(dimension, keys),
-                |entries| {
+                |entries: &[Entry<E>]| {
                     for entry in entries {
                         visit(&entry.subscription);
                     }
@@ -250,7 +250,7 @@ impl<E: Topics> Registry<E> {
     }
 
     fn visit(&self, key: &Key<E::Topic>, mut visit: impl FnMut(&Arc<Subscription<E>>)) {
-        self.subscriptions.read(key, |entries| {
+        self.subscriptions.read(key, &mut |entries| {
             for entry in entries {
                 visit(&entry.subscription);
             }

@@ -6,11 +6,11 @@ use std::time::Instant;
 use crate::batch::Audience;
 use crate::buffer::{Buffer, Outcome};
 use crate::deferred::Deferred;
-use crate::options::{BookmarkInterval, Options, Predicate};
+use crate::options::{BookmarkInterval, Options, Policy, Predicate};
 use crate::readers::SPIN_MAX;
 use crate::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use crate::sync::{Condvar, Mutex, MutexGuard, lock, wait, wait_timeout};
-use crate::{Batch, Lag, Position, RecvError, Selector, Topics, TryRecvError};
+use crate::{Batch, Position, RecvError, Selector, Topics, TryRecvError};
 
 /// Value of `joined` before [`Subscription::join`]: greater than the number of any publication.
 const NOT_JOINED: u64 = u64::MAX;
@@ -81,8 +81,8 @@ impl<E: Topics> Subscription<E> {
     ) -> Self {
         let bookmarks = options.bookmarks;
         let bookmark = bookmarks.map(|interval| Key::Bookmark(interval, interval.slot(number)));
-        let has_fast_path =
-            options.predicate.is_none() && matches!(options.lag, Lag::Close | Lag::DropOldest);
+        let has_fast_path = options.predicate.is_none()
+            && matches!(options.lag, Policy::Close | Policy::DropOldest);
         let buffer = Buffer::new(options.capacity, options.lag, options.after);
         Self {
             wants_everything: selectors.is_none(),

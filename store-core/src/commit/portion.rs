@@ -50,11 +50,15 @@ impl<S: Schema> WriteTx<'_, S> {
     /// # Complexity
     /// Each call begins at the start of the query, and also reads the objects that a filter refuses. If those are many, use
     /// [`Store::delete_where`](crate::Store::delete_where), which reads them once and lets other writers in meanwhile.
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "a query is made for one call"
+    )]
     pub fn delete_portion<O: Kind<S>>(&mut self, query: Query<O>) -> Result<Deleted, DeleteError> {
-        let cursor = Cursor::new(self.tables().0.get::<O>(), query.plan, query.reverse);
+        let cursor = Cursor::new(self.tables().0.get::<O>(), &query);
         let start = Place::default();
         let Portion { count, rest } =
-            self.step(|tx| tx.delete_after(&cursor, &start, query.limit, usize::MAX))?;
+            self.step(|tx| tx.delete_after::<O>(&cursor, &start, query.limit, usize::MAX))?;
         let more = rest.is_some();
         Ok(Deleted { count, more })
     }
@@ -76,30 +80,30 @@ impl<S: Schema> WriteTx<'_, S> {
     #[inline(never)]
     pub(crate) fn delete_after<O: Kind<S>>(
         &mut self,
-        cursor: &Cursor<O>,
+        cursor: &Cursor,
         after: &Place,
         limit: usize,
         steps_max: usize,
     ) -> Result<Portion, DeleteError> {
         let before = self.tables().0.clone();
-        let table = before.get::<O>();
+        let (table, view) = (before.get::<O>(), before.get::<O>().view());
         let (mut count, mut last, mut pass) = (0, None, cursor.pass());
         pass.entries_max = steps_max;
-        for step in cursor.steps(table, &mut pass, after) {
+        for step in cursor.steps(&view, &mut pass, after) {
             if count == limit {
                 break;
             }
             // A cascade may have deleted the object already.
             let slot = step
-                .object
-                .and_then(|object| self.slot_of::<O>(object.key()));
+                .slot
+                .and_then(|slot| self.slot_of::<O>(table.row(slot).key()));
             let fits = match slot {
                 _ if step.is_beyond_limit => false,
                 Some(slot) => self.delete_in_portion::<O>(slot, count == 0)?,
                 None => true,
             };
             if !fits {
-                let rest = last.map_or_else(|| after.clone(), |last| cursor.place(table, &last));
+                let rest = last.map_or_else(|| after.clone(), |last| cursor.place(&view, &last));
                 let rest = Some(rest);
                 return Ok(Portion { count, rest });
             }

@@ -5,14 +5,13 @@
 
 use std::cmp::Ordering;
 
-use crate::object::Object;
 use crate::object::key::{KeyBuf, common_prefix_len};
-use crate::object::query::KeyRange;
+use crate::object::key_range::KeyRange;
 
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{FullKeys, node};
 use super::memory::Tree;
-use super::table::Table;
+use super::table_view::TableView;
 
 /// A range whose keys each consist of the same `value` and a primary key.
 pub(crate) struct OrderedRange<'k> {
@@ -63,31 +62,18 @@ impl FullKeys for SideKeys<'_> {
     }
 }
 
-impl<O: Object> Table<O> {
-    pub(crate) fn intersection(
-        &self,
+impl<'a> Intersection<'a> {
+    pub(crate) fn new(
+        table: &TableView<'a>,
         operands: [OrderedRange<'_>; 2],
         reverse: bool,
-    ) -> Intersection<'_> {
-        let [first, other] = operands;
-        Intersection([
-            Side::new(self.tree(first.index), &first, reverse),
-            Side::new(self.tree(other.index), &other, reverse),
-        ])
+    ) -> Self {
+        Self(operands.map(|operand| Side::new(table.tree(operand.index), &operand, reverse)))
     }
 
     /// Takes the next step, with at most `want` entries. Returns `None` at the end.
-    pub(crate) fn intersect<'a>(
-        &self,
-        intersection: &mut Intersection<'a>,
-        want: usize,
-    ) -> Option<Meeting<'a>> {
-        intersection.next(want, &self.full_keys(None))
-    }
-}
-
-impl<'a> Intersection<'a> {
-    fn next(&mut self, want: usize, primary: &dyn FullKeys) -> Option<Meeting<'a>> {
+    pub(crate) fn next(&mut self, table: &TableView<'_>, want: usize) -> Option<Meeting<'a>> {
+        let primary = &table.full_keys(None);
         let [first, other] = &mut self.0;
         let reverse = first.reverse;
         let (mut own, mut others) = (first.run(primary)?, other.run(primary)?);

@@ -138,7 +138,7 @@
 //! # Reading order
 //! 1. `safe_memory.rs`: the layer `memory` without `unsafe`. Reference counts decide what is shared.
 //! 2. `btree/node.rs` (the layout of a page, and the search in it), `btree/tree.rs`.
-//! 3. `table.rs`: how an operation changes slots and indexes together. Then `table/slot_hints.rs`.
+//! 3. `table.rs`: how an operation changes slots and indexes together. Then `table/slot_hints.rs`, and `table_view.rs` for queries.
 //! 4. `memory/page.rs`, `memory/open_tree.rs`, `memory/slots.rs`, `memory/versions.rs`: the same interface as in `safe_memory.rs`, with
 //!    stamps instead of counts.
 //! 5. `memory/pool.rs`, `memory/regions.rs`, `memory/prefetch.rs`, `read_ahead.rs`: where pages come from, and hints for the processor's
@@ -156,11 +156,13 @@ mod memory;
 mod page_reads;
 pub(crate) mod read_ahead;
 mod table;
+mod table_view;
 
 pub(crate) use btree::scan::{Run, Scan};
 pub(crate) use intersection::{Intersection, Meeting, OrderedRange};
-pub(crate) use table::{BATCH, FEW_KEYS_MAX, Share};
+pub(crate) use table::FEW_KEYS_MAX;
 pub use table::{IndexMemory, Table, TableDef, TableMemory};
+pub(crate) use table_view::{BATCH, Share, TableView};
 
 #[cfg(test)]
 mod tests;

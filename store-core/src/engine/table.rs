@@ -16,6 +16,7 @@ mod slot_hints;
 mod sort;
 mod usage;
 
+use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
@@ -25,34 +26,20 @@ use crate::object::Object;
 use crate::object::error::{CreateError, DeleteError, UpdateError};
 use crate::object::key::{Key as _, KeyBuf};
 use crate::object::key_set::{KeySet, with_key_sets};
-use crate::object::query::KeyRange;
 
-use super::btree::scan::{Run, Scan};
-use super::btree::tree::{Addition, FullKeys, node};
+use super::btree::tree::{Addition, FullKeys};
 use super::memory::{Slots, TableVersion, Tree, VersionHandle};
 use super::read_ahead::{self, Part, Stage};
+use super::table_view::{BATCH, Objects, PRIMARY_PREFIX_MIN, Share, TableView};
 pub use def::TableDef;
 pub(crate) use full_keys::FEW_KEYS_MAX;
-use full_keys::{ObjectKeys, PRIMARY_PREFIX_MIN, PendingKey, count_repeats, insert_entry};
+use full_keys::{ObjectKeys, PendingKey, count_repeats, insert_entry};
 use refusal::Refusal;
 use slot_hints::SlotHints;
 pub use usage::{IndexMemory, TableMemory};
 
 /// Position of the primary tree. The trees of the indexes follow.
 const PRIMARY: usize = 0;
-/// Maximum number of objects per batch: a few times as many as a core can load in parallel.
-pub(crate) const BATCH: usize = 64;
-
-/// One of several parts of about equal size, which together have each object of a table once.
-#[derive(Clone, Copy)]
-pub(crate) struct Share {
-    pub(crate) number: usize,
-    pub(crate) of: usize,
-}
-
-impl Share {
-    pub(crate) const ALL: Self = Self { number: 0, of: 1 };
-}
 
 /// A persistent table: all objects of one kind and their indexes, at one version.
 ///
@@ -251,22 +238,17 @@ impl<O: Object> Table<O> {
         &self.version.content().trees[index.map_or(PRIMARY, |index| 1 + index)]
     }
 
-    /// Starts a scan of an index, or of the primary keys for `None`.
-    pub(crate) fn scan(&self, index: Option<usize>, reverse: bool) -> Scan<'_> {
-        Scan::new(self.tree(index), reverse)
+    /// Returns the table without its type, for reading its trees.
+    #[inline]
+    pub(crate) fn view(&self) -> TableView<'_> {
+        TableView {
+            trees: &self.version.content().trees,
+            objects: self,
+            catalog: &*self.def,
+        }
     }
 
-    /// Returns the next entries in the key range `start..end`.
-    pub(crate) fn next_run<'a>(
-        &self,
-        index: Option<usize>,
-        scan: &mut Scan<'a>,
-        (start, end): (&[u8], Option<&[u8]>),
-    ) -> Option<Run<'a>> {
-        scan.next(start, end, &self.full_keys(index))
-    }
-
-    /// Calls `visit` with each object and its slot, in primary key order. Unlike a query, it compiles no planner for the table.
+    /// Calls `visit` with each object and its slot, in primary key order.
     pub(crate) fn for_each_row<'a>(&'a self, visit: &mut dyn FnMut(u32, &'a Arc<O>)) {
         self.for_each_row_of(Share::ALL, visit);
     }
@@ -276,70 +258,20 @@ impl<O: Object> Table<O> {
         share: Share,
         visit: &mut dyn FnMut(u32, &'a Arc<O>),
     ) {
-        let (mut scan, mut batch) = (self.scan(None, false), [None; BATCH]);
-        let runs = std::iter::from_fn(|| self.next_run(None, &mut scan, (&[], None))).fuse();
-        for run in runs.skip(share.number).step_by(share.of) {
-            for slots in run.slots()[run.from..run.to].chunks(BATCH) {
-                self.rows(slots, &mut batch);
-                for (at, slot) in slots.iter().enumerate() {
-                    visit(
-                        *slot,
-                        batch[at].expect("an object because its slot is in use"),
-                    );
-                }
+        let mut batch = [None; BATCH];
+        self.view().for_each_batch(share, &mut |slots| {
+            self.rows(slots, &mut batch);
+            for (at, slot) in slots.iter().enumerate() {
+                visit(
+                    *slot,
+                    batch[at].expect("an object because its slot is in use"),
+                );
             }
-        }
-    }
-
-    /// Returns the complete key of an entry.
-    pub(crate) fn entry_key(&self, index: Option<usize>, run: &Run<'_>, at: usize) -> Vec<u8> {
-        self.tree(index)
-            .full_key(run.leaf(), at, &self.full_keys(index))
-    }
-
-    /// Whether the complete key of an entry begins with `prefix`. Reads the object only if the leaf cannot tell.
-    pub(crate) fn entry_starts_with(
-        &self,
-        index: usize,
-        run: &Run<'_>,
-        at: usize,
-        prefix: &[u8],
-    ) -> bool {
-        let mut stored = Vec::new();
-        node(run.leaf()).push_key(at, &mut stored);
-        stored.starts_with(prefix)
-            || prefix.starts_with(&stored)
-                && self.entry_key(Some(index), run, at).starts_with(prefix)
-    }
-
-    /// Returns the number of entries in the key range `start..end`.
-    #[inline(never)]
-    pub(crate) fn count_range(
-        &self,
-        index: Option<usize>,
-        (start, end): (&[u8], Option<&[u8]>),
-    ) -> usize {
-        self.tree(index)
-            .count_range(start, end, &self.full_keys(index))
-    }
-
-    /// Returns the slot of the entry that has `rank` others before it. Appends as much of its key as the leaf stores.
-    pub(crate) fn entry_at(&self, index: usize, rank: usize, stored: &mut Vec<u8>) -> u32 {
-        self.tree(Some(index)).select(rank, stored)
-    }
-
-    /// Whether no object of this version has several keys in an index.
-    pub(crate) fn has_single_keys(&self, index: Option<usize>) -> bool {
-        self.tree(index).repeats == 0
-    }
-
-    /// Whether it is certain that no object has several entries in a range.
-    pub(crate) fn has_objects_once(&self, index: Option<usize>, range: &KeyRange) -> bool {
-        range.exact || self.has_single_keys(index)
+        });
     }
 
     /// Returns access to the complete keys in the tree of an index, or in the primary tree for `None`.
-    pub(super) fn full_keys(&self, index: Option<usize>) -> impl FullKeys {
+    fn full_keys(&self, index: Option<usize>) -> impl FullKeys {
         ObjectKeys {
             slots: self.slots(),
             index: index.map(|at| &*self.def.indexes[at]),
@@ -348,7 +280,7 @@ impl<O: Object> Table<O> {
     }
 
     /// Returns the slot of the object that has this key in a unique index.
-    pub(crate) fn holder(&self, index: usize, key: &[u8]) -> Option<u32> {
+    fn holder(&self, index: usize, key: &[u8]) -> Option<u32> {
         self.tree(Some(index))
             .get(key, 0, &self.full_keys(Some(index)))
     }
@@ -578,6 +510,20 @@ impl<O: Object> Table<O> {
     /// If an invariant does not hold. The message names it.
     pub fn check_invariants(&self) {
         check::check_table(self);
+    }
+}
+
+impl<O: Object> Objects for Table<O> {
+    fn object(&self, slot: u32) -> &dyn Any {
+        &**self.row(slot)
+    }
+
+    fn prefetch(&self, slots: &[u32]) {
+        self.rows(slots, &mut [None; BATCH]);
+    }
+
+    fn visit_entries(&self, index: Option<usize>, slot: u32, visit: &mut dyn FnMut(&[u8])) {
+        self.full_keys(index).for_each_key(slot, visit);
     }
 }
 

@@ -6,7 +6,8 @@ use std::ops::RangeBounds;
 
 use crate::object::index::Index;
 use crate::object::key::{Key, KeyBuf, PrefixKey};
-use crate::object::query::{KeyRange, Query};
+use crate::object::key_range::KeyRange;
+use crate::object::query::Query;
 
 /// A compound key: a tuple of up to eight keys.
 #[diagnostic::on_unimplemented(

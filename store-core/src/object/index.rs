@@ -11,10 +11,11 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use crate::object::key::{Key, KeyBuf, PrefixKey};
+use crate::object::key_range::KeyRange;
 use crate::object::key_set::{KeySet, with_key_sets};
 use crate::object::key_text;
 use crate::object::order::Order;
-use crate::object::query::{KeyRange, Query};
+use crate::object::query::Query;
 
 /// An index that finds objects of type `O` by keys of type `K`.
 ///
@@ -37,6 +38,8 @@ pub struct Index<O, K: ?Sized> {
     extract: fn(&O, &mut Keys<'_, K>),
     is_unchanged: fn(&O, &O) -> bool,
     parts: &'static str,
+    /// Whether `extract` may round a stored key up. It then lists at most one key.
+    pub(crate) is_rounded: bool,
 }
 
 impl<O, K: ?Sized> Index<O, K> {
@@ -67,6 +70,7 @@ impl<O, K: ?Sized> Index<O, K> {
             extract,
             is_unchanged,
             parts: "",
+            is_rounded: false,
         }
     }
 
@@ -90,6 +94,8 @@ impl<O, K: ?Sized> Index<O, K> {
             extract,
             is_unchanged: self.is_unchanged,
             parts: self.parts,
+            // A `SystemTime` has no leap seconds.
+            is_rounded: true,
         }
     }
 

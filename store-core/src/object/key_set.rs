@@ -112,6 +112,17 @@ impl KeySet {
         self.entries.truncate(last + 1);
     }
 
+    /// Returns the number of keys of all indexes.
+    pub(crate) const fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    /// Returns the key that has this many others before it.
+    #[inline]
+    pub(crate) fn get(&self, at: usize) -> &[u8] {
+        &self.bytes.as_slice()[self.entries[at].start..self.entries[at].end]
+    }
+
     /// Returns the number of keys of an index.
     pub(crate) fn count(&self, index: usize) -> usize {
         let before = |index| self.entries.partition_point(|entry| entry.index < index);
@@ -215,22 +226,36 @@ thread_local! {
     static KEY_SETS: Cell<Option<Box<(KeySet, KeySet)>>> = const { Cell::new(None) };
 }
 
-/// Calls `f` with two reusable sets. Their content is undefined until filled.
-pub(crate) fn with_key_sets<R>(f: impl FnOnce(&mut KeySet, &mut KeySet) -> R) -> R {
-    let mut sets = take_key_sets();
-    let result = f(&mut sets.0, &mut sets.1);
-    keep_key_sets(sets);
-    result
-}
+/// Two reusable sets, which go back to the thread when this value is dropped. Their content is undefined until filled.
+pub(crate) struct KeySets(Option<Box<(KeySet, KeySet)>>);
 
-fn take_key_sets() -> Box<(KeySet, KeySet)> {
-    // A thread that ends has no sets any more, but the destructors of its other variables may still write.
-    let kept = KEY_SETS.try_with(Cell::take);
-    kept.ok().flatten().unwrap_or_default()
-}
-
-fn keep_key_sets(sets: Box<(KeySet, KeySet)>) {
-    if sets.0.allocated() + sets.1.allocated() <= CACHED_BYTES_MAX {
-        let _ = KEY_SETS.try_with(|kept| kept.set(Some(sets)));
+impl KeySets {
+    pub(crate) fn lend() -> Self {
+        // A thread that ends has no sets any more, but the destructors of its other variables may still write.
+        Self(KEY_SETS.try_with(Cell::take).ok().flatten())
     }
+
+    #[inline]
+    pub(crate) fn both(&mut self) -> (&mut KeySet, &mut KeySet) {
+        let (first, second) = &mut **self.0.get_or_insert_default();
+        (first, second)
+    }
+}
+
+impl Drop for KeySets {
+    fn drop(&mut self) {
+        let is_small = |sets: &mut Box<(KeySet, KeySet)>| {
+            sets.0.allocated() + sets.1.allocated() <= CACHED_BYTES_MAX
+        };
+        if let Some(sets) = self.0.take_if(is_small) {
+            let _ = KEY_SETS.try_with(|kept| kept.set(Some(sets)));
+        }
+    }
+}
+
+/// Calls `f` with two [reusable sets](KeySets).
+pub(crate) fn with_key_sets<R>(f: impl FnOnce(&mut KeySet, &mut KeySet) -> R) -> R {
+    let mut sets = KeySets::lend();
+    let (first, second) = sets.both();
+    f(first, second)
 }

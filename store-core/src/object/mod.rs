@@ -1,7 +1,9 @@
 //! Objects: the values in tables.
 
+pub(crate) mod candidate;
 pub(crate) mod caught;
 pub(crate) mod compound;
+pub(crate) mod condition;
 #[cfg(feature = "derive")]
 mod content_hash;
 mod crate_keys;
@@ -10,7 +12,9 @@ pub(crate) mod fnv;
 pub(crate) mod index;
 pub(crate) mod kept;
 pub(crate) mod key;
+pub(crate) mod key_range;
 pub(crate) mod key_set;
+pub(crate) mod lookup;
 pub(crate) mod measurement;
 #[cfg(feature = "derive")]
 pub mod messagepack;
@@ -19,10 +23,12 @@ pub(crate) mod nesting;
 pub(crate) mod order;
 #[cfg(feature = "derive")]
 mod plain;
+pub(crate) mod plan;
 pub(crate) mod point_in_time;
 pub(crate) mod primary_key;
 pub(crate) mod purpose;
 pub(crate) mod query;
+pub(crate) mod ranges;
 pub(crate) mod reference;
 mod std_keys;
 #[cfg(feature = "derive")]

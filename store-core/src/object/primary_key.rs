@@ -4,7 +4,9 @@ use std::ops::RangeBounds;
 
 use crate::object::Object;
 use crate::object::key::PrefixKey;
-use crate::object::query::{KeyRange, Plan, Query};
+use crate::object::key_range::KeyRange;
+use crate::object::plan::Plan;
+use crate::object::query::Query;
 
 impl<O: Object> Query<O> {
     /// Finds the object with this primary key.

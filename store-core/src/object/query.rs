@@ -2,16 +2,16 @@
 //!
 //! An [`Index`](crate::Index) creates simple queries. *And*, *or*, *not* and filters combine them. The first operand of an *and*
 //! that has a range determines its order, and the smallest one its cost.
-//!
-//! Invariant: a plan is nested at most [`NESTING_MAX`] deep, because functions recurse into its operands. An *and* inside an
-//! *and* is flattened, and so is an *or* inside an *or*.
 
+use std::any::Any;
 use std::collections::VecDeque;
 use std::fmt;
-use std::ops::{Bound, RangeBounds};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use crate::object::key::{Key, KeyBuf, PrefixKey};
+use crate::object::candidate::Catalog;
+use crate::object::condition::{Condition, Filter};
+use crate::object::key_range::KeyRange;
+use crate::object::plan::{Operator, Plan};
 
 /// Selects objects of kind `O`, and their order. Each [`Index`](crate::Index) makes queries, and reads and watches take them.
 ///
@@ -35,182 +35,25 @@ use crate::object::key::{Key, KeyBuf, PrefixKey};
 ///
 /// # Complexity
 /// An *or* of n ranges takes O(n log n) to start, and reads each index entry once, even if several ranges contain it. As a later
-/// operand of an [*and*](Query::and), the *or* is checked on each object instead, in O(log n) for the ranges of one index. A watch checks
-/// them one by one.
+/// operand of an [*and*](Query::and), the *or* is checked on each object instead, in O(log n). So it is in a watch. Operands such as
+/// `a.and(b)` are looked up by `a` or by `b`, and only those are checked whose range has a key of the object.
 ///
 /// # Nesting
 /// *And*, *or* and *not* can be nested 64 deep. Beyond that, the methods that combine queries panic. The number of operands of an
 /// *and* or *or* does not count towards the depth.
 pub struct Query<O> {
-    pub(crate) plan: Plan<O>,
+    pub(crate) plan: Plan,
+    /// One for each filter of the plan, in its order.
+    predicates: Vec<Predicate<O>>,
     /// The nesting depth of the plan.
     depth: usize,
     pub(crate) reverse: bool,
     pub(crate) limit: usize,
+    /// Keeps the result of [`Query::condition`], if the plan has operands. Without the box, no constant could refer to a query.
+    prepared: Option<Box<OnceLock<Arc<Condition>>>>,
 }
-
-/// Maximum nesting depth of a plan. In a debug build, recursion to this depth takes less than a quarter of a thread's stack.
-const NESTING_MAX: usize = 64;
 
 type Predicate<O> = Arc<dyn Fn(&O) -> bool + Send + Sync>;
-
-/// The conditions of a query. `R` is the type of its ranges: a watch keeps them in a smaller form, and a scan in sorted sets.
-pub(crate) enum Plan<O, R = KeyRange> {
-    All,
-    Primary(R),
-    Range { index: &'static str, range: R },
-    And(VecDeque<Self>),
-    Or(VecDeque<Self>),
-    Not(Box<Self>),
-    Filter(Predicate<O>),
-}
-
-/// A range of a [`Plan`].
-pub(crate) trait Contains {
-    /// Whether an encoded key is in the range.
-    fn contains(&self, key: &[u8]) -> bool;
-}
-
-/// A range of encoded keys, from `start` (inclusive) to `end` (exclusive). `None` means up to the last key.
-#[derive(Clone)]
-pub(crate) struct KeyRange {
-    pub(crate) start: KeyBuf,
-    pub(crate) end: Option<KeyBuf>,
-    /// Whether all keys in the range are equal. An object then has at most one entry in it.
-    pub(crate) exact: bool,
-}
-
-impl KeyRange {
-    /// Returns the range of one key. It contains everything that begins with the encoded key, because a non-unique index appends
-    /// the primary key.
-    pub(crate) fn exact<K: Key + ?Sized>(key: &K) -> Self {
-        Self::exact_bytes(KeyBuf::of(key))
-    }
-
-    /// Returns the range of one encoded key.
-    pub(crate) fn exact_bytes(form: KeyBuf) -> Self {
-        Self {
-            exact: true,
-            ..Self::beginning_with(form)
-        }
-    }
-
-    /// Returns the range of the keys with this prefix.
-    pub(crate) fn prefix<K: PrefixKey + ?Sized>(prefix: &K::Prefix) -> Self {
-        let mut buf = KeyBuf::new();
-        K::encode_prefix(prefix, &mut buf);
-        Self::beginning_with(buf)
-    }
-
-    /// Returns the range between two keys; `None` if it cannot contain any key.
-    pub(crate) fn between<'k, K: Key + ?Sized + 'k>(
-        range: impl RangeBounds<&'k K>,
-    ) -> Option<Self> {
-        Self::between_after(&KeyBuf::new(), range)
-    }
-
-    /// Like [`KeyRange::between`], for the part of a compound key that follows `prefix`.
-    pub(crate) fn between_after<'k, K: Key + ?Sized + 'k>(
-        prefix: &KeyBuf,
-        range: impl RangeBounds<&'k K>,
-    ) -> Option<Self> {
-        let form = |key: &&K| {
-            let mut form = prefix.clone();
-            key.encode(&mut form);
-            form
-        };
-        let start = match range.start_bound() {
-            Bound::Unbounded => prefix.clone(),
-            Bound::Included(key) => form(key),
-            Bound::Excluded(key) => form(key).after()?,
-        };
-        let end = match range.end_bound() {
-            Bound::Unbounded => prefix.after(),
-            Bound::Included(key) => form(key).after(),
-            Bound::Excluded(key) => Some(form(key)),
-        };
-        Some(Self {
-            start,
-            end,
-            exact: false,
-        })
-    }
-
-    /// Returns the range of all keys.
-    pub(crate) const fn all() -> Self {
-        Self {
-            start: KeyBuf::new(),
-            end: None,
-            exact: false,
-        }
-    }
-
-    /// Returns the range between two encoded keys, excluding `end`.
-    pub(crate) fn of_forms(start: &[u8], end: Option<&[u8]>) -> Self {
-        Self {
-            start: start.into(),
-            end: end.map(KeyBuf::from),
-            exact: false,
-        }
-    }
-
-    /// Returns the range of the keys that begin with these bytes.
-    pub(crate) fn beginning_with(start: KeyBuf) -> Self {
-        Self {
-            end: start.after(),
-            start,
-            exact: false,
-        }
-    }
-
-    /// Returns the part of the range that follows a key in the direction of reading.
-    pub(crate) fn after(&self, key: &[u8], reverse: bool) -> Self {
-        let (start, end) = self.bounds();
-        if reverse {
-            Self::of_forms(start, end.into_iter().chain([key]).min())
-        } else {
-            Self::of_forms(start.max(&[key, &[0]].concat()), end)
-        }
-    }
-
-    /// Removes the keys that another range lacks. The range of one key keeps its start, and stays exact even if it becomes empty.
-    pub(crate) fn narrow(&mut self, other: &Self) {
-        let ((start, end), (other_start, other_end)) = (self.bounds(), other.bounds());
-        if !self.exact {
-            *self = Self::of_forms(
-                start.max(other_start),
-                end.into_iter().chain(other_end).min(),
-            );
-        } else if !other.contains(start) {
-            self.end = Some(self.start.clone());
-        }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        let (start, end) = self.bounds();
-        end.is_some_and(|end| end <= start)
-    }
-
-    /// Returns the start (inclusive) and the end (exclusive) of the range.
-    pub(crate) fn bounds(&self) -> (&[u8], Option<&[u8]>) {
-        (
-            self.start.as_slice(),
-            self.end.as_ref().map(KeyBuf::as_slice),
-        )
-    }
-
-    #[inline]
-    pub(crate) fn contains(&self, key: &[u8]) -> bool {
-        let (start, end) = self.bounds();
-        key >= start && end.is_none_or(|end| key < end)
-    }
-}
-
-impl Contains for KeyRange {
-    fn contains(&self, key: &[u8]) -> bool {
-        Self::contains(self, key)
-    }
-}
 
 impl<O> Query<O> {
     /// Finds all objects, in the order of their primary keys.
@@ -256,7 +99,7 @@ impl<O> Query<O> {
     /// The sort computes all keys that its objects have in the scanned index. If they have more than two each, m stands for the number of
     /// those keys. If no operand has a range, the query reads the whole table.
     ///
-    /// Ranges of one index, such as a lower and an upper bound, count as one operand while no object has several keys in that index. An
+    /// Ranges of one index, such as lower and upper bounds, count as one operand while no object has several keys in that index. An
     /// object with several keys may meet each range with another key. [`QueryWork`](crate::QueryWork) shows what a query has cost.
     ///
     /// A [filter](Query::filter) sees only objects that match the operands before it.
@@ -265,7 +108,7 @@ impl<O> Query<O> {
     /// If the query is nested too deep, see [`Query`].
     #[must_use]
     pub fn and(self, other: Self) -> Self {
-        self.joined_with(other, Plan::and_operands, Plan::And)
+        self.joined_with(Operator::And, other)
     }
 
     /// Finds the objects that match at least one of the two queries.
@@ -276,7 +119,7 @@ impl<O> Query<O> {
     /// If the query is nested too deep, see [`Query`].
     #[must_use]
     pub fn or(self, other: Self) -> Self {
-        self.joined_with(other, Plan::or_operands, Plan::Or)
+        self.joined_with(Operator::Or, other)
     }
 
     /// Finds the objects that match this query but not `other`.
@@ -289,8 +132,9 @@ impl<O> Query<O> {
     #[must_use]
     pub fn and_not(self, other: Self) -> Self {
         self.and(Self {
+            plan: Plan::Not(Box::new(other.plan)),
             depth: other.depth + 1,
-            ..Self::of(Plan::Not(Box::new(other.plan)))
+            ..other
         })
     }
 
@@ -300,7 +144,9 @@ impl<O> Query<O> {
     /// If the query is nested too deep, see [`Query`].
     #[must_use]
     pub fn filter(self, accept: impl Fn(&O) -> bool + Send + Sync + 'static) -> Self {
-        self.and(Self::of(Plan::Filter(Arc::new(accept))))
+        let mut filter = Self::of(Plan::Filter);
+        filter.predicates.push(Arc::new(accept));
+        self.and(filter)
     }
 
     /// Reverses the order.
@@ -334,99 +180,60 @@ impl<O> Query<O> {
         Self::of(Plan::Range { index, range })
     }
 
-    /// Combines two queries with *and* or *or*. `operands` returns the operands of a plan that already uses this operator.
-    fn joined_with(
-        mut self,
-        mut other: Self,
-        operands: fn(&mut Plan<O>) -> Option<&mut VecDeque<Plan<O>>>,
-        operator: fn(VecDeque<Plan<O>>) -> Plan<O>,
-    ) -> Self {
-        let (left, right) = (operands(&mut self.plan), operands(&mut other.plan));
-        let depth = usize::max(
-            self.depth + usize::from(left.is_none()),
-            other.depth + usize::from(right.is_none()),
-        );
-        assert!(
-            depth <= NESTING_MAX,
-            "a query is nested more than {NESTING_MAX} deep; join its operands on fewer levels, or test some in a filter"
-        );
-        match (left, right) {
-            (None, None) => self.plan = operator([self.plan, other.plan].into()),
-            (Some(left), None) => left.push_back(other.plan),
-            (None, Some(right)) => {
-                right.push_front(self.plan);
-                self.plan = other.plan;
-            }
-            // Move the shorter list. So each of n operands moves at most log n times, whatever the order of combining.
-            (Some(left), Some(right)) if left.len() < right.len() => {
-                while let Some(last) = left.pop_back() {
-                    right.push_front(last);
-                }
-                self.plan = other.plan;
-            }
-            (Some(left), Some(right)) => left.append(right),
-        }
-        Self { depth, ..self }
+    fn joined_with(mut self, operator: Operator, mut other: Self) -> Self {
+        self.depth = (self.plan).join(operator, other.plan, [self.depth, other.depth]);
+        self.predicates.append(&mut other.predicates);
+        self.prepared.get_or_insert_default().take();
+        self
     }
 
-    pub(crate) const fn of(plan: Plan<O>) -> Self {
+    pub(crate) const fn of(plan: Plan) -> Self {
         Self {
             plan,
+            predicates: Vec::new(),
             depth: 0,
             reverse: false,
             limit: usize::MAX,
+            prepared: None,
         }
     }
+}
+
+impl<O: 'static> Query<O> {
+    /// Returns the predicates without their type.
+    pub(crate) fn filters(&self) -> Vec<Filter> {
+        let mut filters = Vec::<Filter>::with_capacity(self.predicates.len());
+        for predicate in &self.predicates {
+            let accept = Arc::clone(predicate);
+            filters.push(Box::new(move |object| accept(typed(object))));
+        }
+        filters
+    }
+
+    /// Returns the plan in the form that checks objects. Each call must pass the indexes that the table declares.
+    pub(crate) fn condition(&self, declared: &dyn Catalog) -> Arc<Condition> {
+        let prepare = || Arc::new(Condition::of(declared, &self.plan, self.filters()));
+        match &self.prepared {
+            Some(prepared) => Arc::clone(prepared.get_or_init(prepare)),
+            None => prepare(),
+        }
+    }
+}
+
+/// Gives an object its type back.
+#[inline]
+pub(crate) fn typed<O: 'static>(object: &dyn Any) -> &O {
+    let object = object.downcast_ref();
+    object.expect("a query sees only the objects of its table")
 }
 
 impl<O> Clone for Query<O> {
     fn clone(&self) -> Self {
         Self {
             plan: self.plan.clone(),
-            depth: self.depth,
-            reverse: self.reverse,
-            limit: self.limit,
-        }
-    }
-}
-
-impl<O> Plan<O> {
-    const fn and_operands(&mut self) -> Option<&mut VecDeque<Self>> {
-        match self {
-            Self::And(plans) => Some(plans),
-            _ => None,
-        }
-    }
-
-    const fn or_operands(&mut self) -> Option<&mut VecDeque<Self>> {
-        match self {
-            Self::Or(plans) => Some(plans),
-            _ => None,
-        }
-    }
-}
-
-impl<O, R: Clone> Clone for Plan<O, R> {
-    fn clone(&self) -> Self {
-        // `VecDeque::clone` takes several times as long to compile, for each table.
-        let clone_all = |plans: &VecDeque<Self>| {
-            let mut clones = VecDeque::with_capacity(plans.len());
-            for plan in plans {
-                clones.push_back(plan.clone());
-            }
-            clones
-        };
-        match self {
-            Self::All => Self::All,
-            Self::Primary(range) => Self::Primary(range.clone()),
-            Self::Range { index, range } => Self::Range {
-                index,
-                range: range.clone(),
-            },
-            Self::And(plans) => Self::And(clone_all(plans)),
-            Self::Or(plans) => Self::Or(clone_all(plans)),
-            Self::Not(plan) => Self::Not(plan.clone()),
-            Self::Filter(accept) => Self::Filter(Arc::clone(accept)),
+            predicates: self.predicates.clone(),
+            prepared: self.prepared.clone(),
+            ..*self
         }
     }
 }
@@ -435,9 +242,9 @@ impl<O> fmt::Debug for Query<O> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
             plan,
-            depth: _,
             reverse,
             limit,
+            ..
         } = self;
         let mut out = f.debug_struct("Query");
         out.field("plan", plan).field("reverse", reverse);
@@ -445,29 +252,5 @@ impl<O> fmt::Debug for Query<O> {
             out.field("limit", limit);
         }
         out.finish()
-    }
-}
-
-impl<O> fmt::Debug for Plan<O> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::All => f.write_str("all"),
-            Self::Primary(range) => write!(f, "key {range:?}"),
-            Self::Range { index, range } => write!(f, "{index} {range:?}"),
-            Self::And(plans) => f.debug_tuple("and").field(plans).finish(),
-            Self::Or(plans) => f.debug_tuple("or").field(plans).finish(),
-            Self::Not(plan) => f.debug_tuple("not").field(plan).finish(),
-            Self::Filter(_) => f.write_str("filter"),
-        }
-    }
-}
-
-impl fmt::Debug for KeyRange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}..", self.start)?;
-        match &self.end {
-            Some(end) => write!(f, "{end:?}"),
-            None => Ok(()),
-        }
     }
 }

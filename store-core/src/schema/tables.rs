@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use crate::engine::Table;
 use crate::object::key::KeyBuf;
-use crate::object::query::KeyRange;
+use crate::object::key_range::KeyRange;
 use crate::object::{Object, key_text};
 use crate::schema::deletion_plan::DeletionPlan;
 use crate::schema::event::Event;
@@ -63,13 +63,12 @@ impl<O: Object> AnyTable for Table<O> {
     }
 
     fn visit_slots(&self, index: &'static str, key: KeyBuf, visit: &mut dyn FnMut(u32) -> bool) {
-        let (index, range) = (Some(self.def().position(index)), KeyRange::exact_bytes(key));
-        let mut scan = self.scan(index, false);
-        while let Some(run) = self.next_run(index, &mut scan, range.bounds())
-            && run.slots()[run.from..run.to]
-                .iter()
-                .all(|slot| visit(*slot))
-        {}
+        let table = self.view();
+        table.visit_slots(
+            table.catalog.position(index),
+            &KeyRange::exact_bytes(key),
+            visit,
+        );
     }
 }
 

@@ -99,7 +99,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 struct Deletion<O: Object> {
     query: Query<O>,
     /// Prepared once and outside of the writer lock, because a query may have many operands.
-    cursor: Cursor<O>,
+    cursor: Cursor,
     /// The indexes that the cursor refers to by their positions.
     def: TableDef<O>,
     /// For each of them, whether the cursor relies on its having single keys.
@@ -128,7 +128,7 @@ type Done = (Portion, Version);
 impl<O: Object> Deletion<O> {
     fn new(table: &Table<O>, query: Query<O>) -> Self {
         Self {
-            cursor: Cursor::new(table, query.plan.clone(), query.reverse),
+            cursor: Cursor::new(table, &query),
             def: table.def().clone(),
             single_keys: single_keys(table),
             query,
@@ -153,12 +153,12 @@ impl<O: Object> Deletion<O> {
                 ..Self::new(table, self.query.clone())
             };
         } else if single_keys(table) != self.single_keys {
-            self.cursor = Cursor::new(table, self.query.plan.clone(), self.query.reverse);
+            self.cursor = Cursor::new(table, &self.query);
             self.single_keys = single_keys(table);
         }
         self.bytes_max = tx.limits().bytes;
         let limit = self.query.limit - self.committed.steps;
-        let portion = tx.delete_after(&self.cursor, &self.place, limit, STEPS_MAX)?;
+        let portion = tx.delete_after::<O>(&self.cursor, &self.place, limit, STEPS_MAX)?;
         Ok((portion, tx.version()))
     }
 
@@ -205,7 +205,9 @@ impl<O: Object> Deletion<O> {
 
 fn single_keys<O: Object>(table: &Table<O>) -> Vec<bool> {
     let indexes = 0..table.def().indexes().len();
-    indexes.map(|at| table.has_single_keys(Some(at))).collect()
+    indexes
+        .map(|at| table.view().has_single_keys(Some(at)))
+        .collect()
 }
 
 /// Lets the other tasks of this thread run. A log in memory commits at once, so nothing else would.

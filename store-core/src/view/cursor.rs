@@ -3,12 +3,10 @@
 //! Whether an entry yields its object depends only on that object. So a reader remembers nothing but the place of its last entry.
 
 use std::iter;
-use std::sync::Arc;
 
-use crate::engine::{Run, Table};
+use crate::engine::{Table, TableView};
 use crate::object::Object;
-use crate::object::key::KeyBuf;
-use crate::object::query::{KeyRange, Plan};
+use crate::object::query::Query;
 use crate::view::range_scan::RangeScan;
 use crate::view::repeats::Repeats;
 use crate::view::scan_plan::ScanPlan;
@@ -23,29 +21,29 @@ pub(crate) struct Place {
 }
 
 /// A query that is prepared for reading in steps. It returns the objects in the order of [`Table::find`].
-pub(crate) struct Cursor<O> {
-    plan: ScanPlan<O>,
+pub(crate) struct Cursor {
+    plan: ScanPlan,
     reverse: bool,
 }
 
 /// An amount of work: the start of a scan, or one piece of it.
-pub(crate) struct Step<'a, O> {
+pub(crate) struct Step<'a> {
     scan: usize,
     /// `None` at the start of the scan.
     piece: Option<Piece<'a>>,
-    /// The object, if the query returns it in this step.
-    pub(crate) object: Option<&'a Arc<O>>,
+    /// The slot of the object, if the query returns one in this step.
+    pub(crate) slot: Option<u32>,
     /// Whether the pass has reached its `entries_max`. The start of a scan counts as an entry.
     pub(crate) is_beyond_limit: bool,
 }
 
-impl<O: Object> Cursor<O> {
+impl Cursor {
     /// Prepares a query for the versions of a table for which its [`ScanPlan`] is valid. Its places are valid for all versions.
-    pub(crate) fn new(table: &Table<O>, plan: Plan<O>, reverse: bool) -> Self {
-        let plan = ScanPlan::new(table, plan);
+    pub(crate) fn new<O: Object>(table: &Table<O>, query: &Query<O>) -> Self {
+        let (plan, reverse) = (ScanPlan::of(table, query), query.reverse);
         if plan.has_repeats {
             // Now, because a deletion holds the writer lock later.
-            plan.by_key();
+            plan.lookup();
         }
         Self { plan, reverse }
     }
@@ -58,19 +56,19 @@ impl<O: Object> Cursor<O> {
     /// Returns the steps after a place. The place may come from a client; no step leaves the ranges of the query.
     pub(crate) fn steps<'a>(
         &self,
-        table: &'a Table<O>,
+        table: &TableView<'a>,
         pass: &mut Pass,
         after: &Place,
-    ) -> impl Iterator<Item = Step<'a, O>> {
+    ) -> impl Iterator<Item = Step<'a>> {
         let (plan, mut scan) = (&self.plan, after.scan);
         let first = plan.position(scan, self.reverse).zip(after.key.as_deref());
         let mut walk = first
             .map(|(at, key)| Walk::new(at, Some(plan.scans()[at].range.after(key, self.reverse))));
         iter::from_fn(move || {
-            let (mut piece, mut object) = (None, None);
+            let (mut piece, mut slot) = (None, None);
             if let Some(walk) = &mut walk {
                 piece = walk.next(table, plan, pass, 1);
-                object = piece.and_then(|piece| walk.object(table, plan, pass, piece));
+                slot = piece.and_then(|piece| walk.accepted(table, plan, pass, piece));
             }
             if piece.is_none() {
                 scan += usize::from(walk.take().is_some());
@@ -81,19 +79,19 @@ impl<O: Object> Cursor<O> {
             Some(Step {
                 scan,
                 piece,
-                object,
+                slot,
                 is_beyond_limit,
             })
         })
     }
 
     /// Returns the place after a step in this table.
-    pub(crate) fn place(&self, table: &Table<O>, step: &Step<'_, O>) -> Place {
+    pub(crate) fn place(&self, table: &TableView<'_>, step: &Step<'_>) -> Place {
         let scan = self.scan(step.scan).expect("a step belongs to a scan");
         let key = step.piece.map(|piece| match piece {
             Piece::Run(run) | Piece::Miss(run) => table.entry_key(scan.index, &run, run.from),
             Piece::Slot(slot) => {
-                let (key, _) = scan.entry_key(table.def(), table.row(slot));
+                let key = scan.entry_key(&mut table.candidate(slot));
                 key.expect("a key because the scan has found the object")
                     .as_slice()
                     .to_vec()
@@ -113,7 +111,7 @@ impl<O: Object> Cursor<O> {
     /// Returns the same place, even if it comes from a release in which the index is unique and here it is not, or the other way round.
     ///
     /// The entries of an index end with the primary key only if it is not unique.
-    pub(super) fn adapt(&self, table: &Table<O>, place: &Place) -> Place {
+    pub(super) fn adapt(&self, table: &TableView<'_>, place: &Place) -> Place {
         let (
             Some(&RangeScan {
                 index: Some(index),
@@ -125,12 +123,12 @@ impl<O: Object> Cursor<O> {
         else {
             return place.clone();
         };
-        let is_unique = table.def().indexes()[index].unique;
+        let is_unique = table.is_unique(Some(index));
         // The entries before the place if the index is unique, otherwise those after it.
         let mut near = table
             .entries(Some(index), range.after(key, is_unique), is_unique)
             .map(|(run, at)| {
-                let primary = KeyBuf::of(table.row(run.slots()[at]).key());
+                let primary = table.candidate(run.slots()[at]).primary_key().to_vec();
                 (table.entry_key(Some(index), &run, at), primary)
             });
         let mut adapted = Some(key.clone());
@@ -157,21 +155,7 @@ impl<O: Object> Cursor<O> {
     }
 
     /// Returns the scan that is read after `before` others.
-    fn scan(&self, before: usize) -> Option<&RangeScan<O>> {
+    fn scan(&self, before: usize) -> Option<&RangeScan> {
         Some(&self.plan.scans()[self.plan.position(before, self.reverse)?])
-    }
-}
-
-impl<O: Object> Table<O> {
-    /// Returns the entries of an index that are in a range.
-    pub(super) fn entries(
-        &self,
-        index: Option<usize>,
-        range: KeyRange,
-        reverse: bool,
-    ) -> impl Iterator<Item = (Run<'_>, usize)> {
-        let mut scan = self.scan(index, reverse);
-        let runs = iter::from_fn(move || self.next_run(index, &mut scan, range.bounds()));
-        runs.flat_map(move |run| run.positions(reverse).map(move |at| (run, at)))
     }
 }

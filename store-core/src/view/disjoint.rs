@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use crate::object::query::KeyRange;
+use crate::object::key_range::KeyRange;
 use crate::view::range_scan::RangeScan;
 
 /// The end of a range (exclusive); `None` means up to the last key.
@@ -17,68 +17,49 @@ type End<'k> = Option<&'k [u8]>;
 ///
 /// # Complexity
 /// O(n log n) for n scans. Returns fewer than 2n.
-pub(crate) fn disjoint<O>(scans: Vec<RangeScan<O>>) -> Vec<RangeScan<O>> {
-    let ranges = plain_ranges(&scans);
-    if are_distinct_keys(&ranges) {
+pub(super) fn disjoint(scans: Vec<RangeScan>) -> Vec<RangeScan> {
+    if are_distinct_keys(&scans) {
         return scans;
     }
-    let (left, pieces) = pieces(&ranges);
-    let mut pieces = pieces.into_iter();
+    let pieces = pieces(&scans);
     let mut result = Vec::with_capacity(scans.len());
-    let mut left = left.into_iter();
-    for scan in scans {
-        let Some(count) = left.next().flatten() else {
+    for (scan, pieces) in scans.into_iter().zip(pieces) {
+        let Some(pieces) = pieces else {
             result.push(scan);
             continue;
         };
-        for range in pieces.by_ref().take(count) {
-            result.push(RangeScan::new(scan.index, range));
-        }
+        result.extend(pieces.into_iter().map(|it| RangeScan::new(scan.index, it)));
     }
     result
 }
 
-/// The index and the range of a scan; `None` if it has operands of its own. What takes these is compiled once for all tables.
-pub(super) type PlainRange<'s> = Option<(Option<usize>, &'s KeyRange)>;
-
-pub(super) fn plain_ranges<O>(scans: &[RangeScan<O>]) -> Vec<PlainRange<'_>> {
-    let mut ranges = Vec::with_capacity(scans.len());
-    for scan in scans {
-        ranges.push(scan.own.is_empty().then_some((scan.index, &scan.range)));
-    }
-    ranges
-}
-
-/// Whether the ranges are a list of different keys, which is the usual *or*.
-fn are_distinct_keys(scans: &[PlainRange<'_>]) -> bool {
+/// Whether the scans are a list of different keys, which is the usual *or*.
+fn are_distinct_keys(scans: &[RangeScan]) -> bool {
     let mut keys = HashSet::with_capacity(scans.len());
-    scans
-        .iter()
-        .flatten()
-        .all(|(_, range)| range.exact && keys.insert(range.start.as_slice()))
+    let mut plain = scans.iter().filter(|scan| scan.own.is_empty());
+    plain.all(|scan| scan.range.exact && keys.insert(scan.range.start.as_slice()))
 }
 
-/// Returns the number of pieces left of each scan (`None` if it is unchanged), and the pieces.
-fn pieces(scans: &[PlainRange<'_>]) -> (Vec<Option<usize>>, Vec<KeyRange>) {
+/// Returns what is left of each scan, or `None` if it is unchanged.
+fn pieces(scans: &[RangeScan]) -> Vec<Option<Vec<KeyRange>>> {
     let mut read: HashMap<Option<usize>, Ranges<'_>> = HashMap::new();
-    let (mut left, mut pieces) = (Vec::with_capacity(scans.len()), Vec::new());
+    let mut left = Vec::with_capacity(scans.len());
     for scan in scans {
-        let Some((index, range)) = scan else {
-            left.push(None);
-            continue;
-        };
-        let (start, end) = range.bounds();
-        let before = pieces.len();
-        let mut is_whole = false;
-        read.entry(*index).or_default().add(start, end, |from, to| {
-            is_whole = (from, to) == (start, end);
-            if !is_whole {
-                pieces.push(KeyRange::of_forms(from, to));
-            }
-        });
-        left.push((!is_whole).then_some(pieces.len() - before));
+        let ((start, end), mut pieces) = (scan.range.bounds(), Vec::new());
+        let mut is_whole = !scan.own.is_empty();
+        if !is_whole {
+            read.entry(scan.index)
+                .or_default()
+                .add(start, end, |from, to| {
+                    is_whole = (from, to) == (start, end);
+                    if !is_whole {
+                        pieces.push(KeyRange::of_forms(from, to));
+                    }
+                });
+        }
+        left.push((!is_whole).then_some(pieces));
     }
-    (left, pieces)
+    left
 }
 
 /// Key ranges that do not overlap, as a map from start to end.

@@ -8,7 +8,7 @@ use crate::engine::Table;
 use crate::object::Object;
 use crate::object::index::Index;
 use crate::object::key::{Key, KeyBuf};
-use crate::object::query::KeyRange;
+use crate::object::key_range::KeyRange;
 use crate::view::work::QueryWork;
 
 /// Iterator over the distinct keys `G` of an index with the keys `K`, each with its count. Returned by [`Read::groups`](crate::Read::groups)
@@ -39,9 +39,9 @@ impl<'a, O: Object, K: Key + ?Sized, G: Key + Send + Sync> Groups<'a, O, K, G> {
     where
         G: std::borrow::Borrow<B>,
     {
-        let position = table.def().position(index.name());
+        let position = table.view().catalog.position(index.name());
         let keys = KeyRange::between(range).unwrap_or_else(|| KeyRange::of_forms(&[], Some(&[])));
-        let rank = |key| table.count_range(Some(position), (&[], key));
+        let rank = |key| table.view().count_range(Some(position), (&[], key));
         let (start, end) = keys.bounds();
         Self {
             table,
@@ -66,7 +66,10 @@ impl<'a, O: Object, K: Key + ?Sized, G: Key + Send + Sync> Groups<'a, O, K, G> {
     fn group_at(&mut self, rank: usize, prefers: fn(&[u8], &[u8]) -> bool) -> (G, KeyBuf) {
         self.work.entries += 1;
         self.stored.clear();
-        let slot = self.table.entry_at(self.position, rank, &mut self.stored);
+        let slot = self
+            .table
+            .view()
+            .entry_at(self.position, rank, &mut self.stored);
         if let Some(group) = G::take_encoded_key(&mut &self.stored[..])
             && let encoded = (self.encode)(&group)
             && self.stored.starts_with(encoded.as_slice())
@@ -75,11 +78,11 @@ impl<'a, O: Object, K: Key + ?Sized, G: Key + Send + Sync> Groups<'a, O, K, G> {
         }
         self.work.objects += 1;
         let (keys, group_of, encode) = (&self.keys, self.group_of, self.encode);
-        let mut nearest: Option<(G, KeyBuf)> = None;
+        let (mut nearest, is_rounded) = (None::<(G, KeyBuf)>, self.index.is_rounded);
         self.index
             .visit_keys(self.table.row(slot), &mut |key, bytes| {
                 let is_nearer = |(_, other): &(G, KeyBuf)| prefers(bytes, other.as_slice());
-                if keys.contains(bytes) && nearest.as_ref().is_none_or(is_nearer) {
+                if (is_rounded || keys.contains(bytes)) && nearest.as_ref().is_none_or(is_nearer) {
                     let group = group_of(key);
                     let encoded = encode(&group);
                     nearest = Some((group, encoded));
@@ -91,6 +94,7 @@ impl<'a, O: Object, K: Key + ?Sized, G: Key + Send + Sync> Groups<'a, O, K, G> {
     /// Returns the number of entries before a key, or of all entries.
     fn rank(&self, key: Option<&KeyBuf>) -> usize {
         self.table
+            .view()
             .count_range(Some(self.position), (&[], key.map(KeyBuf::as_slice)))
     }
 }
@@ -102,7 +106,7 @@ impl<O: Object, K: Key + ?Sized, G: Key + Send + Sync> Iterator for Groups<'_, O
         let first = self.ranks.next()?;
         let (group, encoded) = self.group_at(first, <[u8]>::lt);
         let after = encoded.after();
-        self.ranks.start = self.rank(after.as_ref());
+        self.ranks.start = self.rank(after.as_ref()).min(self.ranks.end);
         self.keys.start = after.unwrap_or(encoded);
         Some((group, self.ranks.start - first))
     }
@@ -112,7 +116,14 @@ impl<O: Object, K: Key + ?Sized, G: Key + Send + Sync> DoubleEndedIterator for G
     fn next_back(&mut self) -> Option<(G, usize)> {
         let last = self.ranks.next_back()?;
         let (group, encoded) = self.group_at(last, <[u8]>::gt);
-        self.ranks.end = self.rank(Some(&encoded));
+        self.ranks.end = self.rank(Some(&encoded)).clamp(self.ranks.start, last);
+        // Smaller stored keys may be rounded to the same group.
+        while self.index.is_rounded
+            && let Some(before) = self.ranks.clone().next_back()
+            && self.group_at(before, <[u8]>::gt).1.as_slice() == encoded.as_slice()
+        {
+            self.ranks.end = before;
+        }
         self.keys.end = Some(encoded);
         Some((group, last + 1 - self.ranks.end))
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::engine::Table;
+use crate::engine::{Table, TableView};
 use crate::object::Object;
 use crate::object::key::KeyBuf;
 use crate::object::query::Query;
@@ -39,6 +39,10 @@ impl<O: Object> Table<O> {
     /// # Errors
     /// If the token is invalid, the query has a limit, or it scans several keys of an index.
     #[inline(never)]
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "a query is made for one call"
+    )]
     pub fn page_after(
         &self,
         query: Query<O>,
@@ -46,7 +50,7 @@ impl<O: Object> Table<O> {
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
         let tokens = Tokens::of(&query, Order::PrimaryKey)?;
-        let plan = ScanPlan::new(self, query.plan);
+        let plan = ScanPlan::of(self, &query);
         let mut ranges = plan.scans().iter().filter(|scan| !scan.range.exact);
         if let Some(index) = ranges.find_map(|scan| scan.index) {
             let index = self.def().indexes()[index].name;
@@ -57,13 +61,12 @@ impl<O: Object> Table<O> {
         let after = start.place.key;
         // All scans meet an object at the same primary key, so it does not matter which of them returns it.
         let mut pass = Pass::new(query.reverse, Repeats::Remembered(None));
-        let mut rows = self.merged(&plan, &mut pass, after.as_deref());
-        let objects: Vec<_> = rows.by_ref().take(size.max(1)).cloned().collect();
-        let next = rows.next().and(objects.last()).map(|last| {
-            let key = Some(primary_key(&**last));
+        let (slots, has_more) = merged_page(&self.view(), &plan, &mut pass, after.as_deref(), size);
+        let objects = self.objects_in(&slots);
+        let next = objects.last().filter(|_| has_more).map(|last| {
+            let key = Some(KeyBuf::of(last.key()).as_slice().to_vec());
             tokens.write(&self.page_start(None, Place { scan: 0, key }))
         });
-        drop(rows);
         Ok(KeyPage {
             objects,
             next,
@@ -75,6 +78,10 @@ impl<O: Object> Table<O> {
     ///
     /// # Errors
     /// If the token is invalid, or the query has a limit.
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "a query is made for one call"
+    )]
     pub fn page_by_index(
         &self,
         query: Query<O>,
@@ -82,7 +89,7 @@ impl<O: Object> Table<O> {
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
         let tokens = Tokens::of(&query, Order::Index)?;
-        let (objects, next, work) = self.page_at(query, size.max(1), &tokens.read(token)?)?;
+        let (objects, next, work) = self.page_at(&query, size.max(1), &tokens.read(token)?)?;
         let next = next.map(|start| tokens.write(&start));
         Ok(KeyPage {
             objects,
@@ -95,83 +102,98 @@ impl<O: Object> Table<O> {
     #[inline(never)]
     pub(super) fn page_at(
         &self,
-        query: Query<O>,
+        query: &Query<O>,
         size: usize,
         start: &PageStart,
     ) -> Result<PageAt<O>, PageError> {
-        let cursor = Cursor::new(self, query.plan, query.reverse);
+        let cursor = Cursor::new(self, query);
         self.check_order(cursor.index(&start.place), start)?;
-        let (mut objects, mut last, mut next, mut pass) = (Vec::new(), None, None, cursor.pass());
-        for step in cursor.steps(self, &mut pass, &cursor.adapt(self, &start.place)) {
-            let Some(object) = step.object else { continue };
-            if objects.len() == size {
-                next = last.map(|last| cursor.place(self, &last));
-                break;
-            }
-            objects.push(Arc::clone(object));
-            last = Some(step);
-        }
+        let (slots, next, work) = page(&self.view(), &cursor, &start.place, size);
         let next = next.map(|place| self.page_start(cursor.index(&place), place));
-        Ok((objects, next, pass.work))
+        Ok((self.objects_in(&slots), next, work))
     }
 
-    /// Merges scans that are each in the order of the primary key. Returns each object after the primary key `after` once.
-    fn merged<'a>(
-        &'a self,
-        plan: &ScanPlan<O>,
-        pass: &mut Pass,
-        after: Option<&[u8]>,
-    ) -> impl Iterator<Item = &'a Arc<O>> {
-        let (scans, reverse) = (plan.scans(), pass.reverse);
-        let is_unique = move |scan: usize| {
-            scans[scan]
-                .index
-                .is_some_and(|index| self.def().indexes()[index].unique)
-        };
-        // Returns the next entry of a walk, by primary key and scan.
-        let head = move |walk: &mut Walk<'a>, pass: &mut Pass| loop {
-            let piece = walk.next(self, plan, pass, 1)?;
-            let slot = match piece {
-                Piece::Run(run) | Piece::Miss(run) => run.slots()[run.from],
-                Piece::Slot(slot) => slot,
-            };
-            let key =
-                (scans.len() > 1 || is_unique(walk.scan())).then(|| primary_key(&**self.row(slot)));
-            pass.work.objects += usize::from(key.is_some() && matches!(piece, Piece::Miss(_)));
-            let is_ahead =
-                |(key, after): (&[u8], &[u8])| if reverse { key < after } else { key > after };
-            if key.as_deref().zip(after).is_none_or(is_ahead) {
-                return Some(((key, walk.scan()), piece));
-            }
-        };
-        let (mut walks, mut heads) = (Vec::with_capacity(scans.len()), BTreeMap::new());
-        for (at, scan) in scans.iter().enumerate() {
-            // An entry of a non-unique index ends with the primary key. A unique key has one entry, which `is_ahead` checks.
-            let value = scan.index.map_or(&[][..], |_| scan.range.start.as_slice());
-            let part = after
-                .filter(|_| !is_unique(at))
-                .map(|after| scan.range.after(&[value, after].concat(), reverse));
-            walks.push(Walk::new(at, part));
-            heads.extend(head(&mut walks[at], pass));
+    fn objects_in(&self, slots: &[u32]) -> Vec<Arc<O>> {
+        let mut objects = Vec::with_capacity(slots.len());
+        for slot in slots {
+            objects.push(Arc::clone(self.row(*slot)));
         }
-        std::iter::from_fn(move || {
-            loop {
-                let ((_, scan), piece) = if reverse {
-                    heads.pop_last()?
-                } else {
-                    heads.pop_first()?
-                };
-                let walk = &mut walks[scan];
-                let object = walk.object(self, plan, pass, piece);
-                heads.extend(head(walk, pass));
-                if object.is_some() {
-                    return object;
-                }
-            }
-        })
+        objects
     }
 }
 
-fn primary_key(object: &impl Object) -> Vec<u8> {
-    KeyBuf::of(object.key()).as_slice().to_vec()
+/// Returns the slots of up to `size` objects after a place, and the place after them if more follow.
+fn page(
+    table: &TableView<'_>,
+    cursor: &Cursor,
+    after: &Place,
+    size: usize,
+) -> (Vec<u32>, Option<Place>, QueryWork) {
+    let (mut slots, mut last, mut next, mut pass) = (Vec::new(), None, None, cursor.pass());
+    for step in cursor.steps(table, &mut pass, &cursor.adapt(table, after)) {
+        let Some(slot) = step.slot else { continue };
+        if slots.len() == size {
+            next = last.map(|last| cursor.place(table, &last));
+            break;
+        }
+        slots.push(slot);
+        last = Some(step);
+    }
+    (slots, next, pass.work)
+}
+
+/// Merges scans that are each in the order of the primary key. Returns the slots of up to `size` objects after the primary key `after`, and
+/// whether more follow.
+fn merged_page<'a>(
+    table: &TableView<'a>,
+    plan: &ScanPlan,
+    pass: &mut Pass,
+    after: Option<&[u8]>,
+    size: usize,
+) -> (Vec<u32>, bool) {
+    let (scans, reverse) = (plan.scans(), pass.reverse);
+    let is_unique = |scan: usize| scans[scan].index.is_some() && table.is_unique(scans[scan].index);
+    // Returns the next entry of a walk, by primary key and scan.
+    let head = |walk: &mut Walk<'a>, pass: &mut Pass| loop {
+        let piece = walk.next(table, plan, pass, 1)?;
+        let slot = match piece {
+            Piece::Run(run) | Piece::Miss(run) => run.slots()[run.from],
+            Piece::Slot(slot) => slot,
+        };
+        let needs_key = scans.len() > 1 || is_unique(walk.scan());
+        let key = needs_key.then(|| table.candidate(slot).primary_key().to_vec());
+        pass.work.objects += usize::from(needs_key && matches!(piece, Piece::Miss(_)));
+        let is_ahead =
+            |(key, after): (&[u8], &[u8])| if reverse { key < after } else { key > after };
+        if key.as_deref().zip(after).is_none_or(is_ahead) {
+            return Some(((key, walk.scan()), piece));
+        }
+    };
+    let (mut walks, mut heads) = (Vec::with_capacity(scans.len()), BTreeMap::new());
+    for (at, scan) in scans.iter().enumerate() {
+        // An entry of a non-unique index ends with the primary key. A unique key has one entry, which `is_ahead` checks.
+        let value = scan.index.map_or(&[][..], |_| scan.range.start.as_slice());
+        let part = after
+            .filter(|_| !is_unique(at))
+            .map(|after| scan.range.after(&[value, after].concat(), reverse));
+        walks.push(Walk::new(at, part));
+        heads.extend(head(&mut walks[at], pass));
+    }
+    let mut slots = Vec::new();
+    loop {
+        let next = if reverse {
+            heads.pop_last()
+        } else {
+            heads.pop_first()
+        };
+        let Some(((_, scan), piece)) = next else {
+            return (slots, false);
+        };
+        let slot = walks[scan].accepted(table, plan, pass, piece);
+        if slot.is_some() && slots.len() == size.max(1) {
+            return (slots, true);
+        }
+        slots.extend(slot);
+        heads.extend(head(&mut walks[scan], pass));
+    }
 }

@@ -19,7 +19,9 @@ use crc32fast::Hasher;
 
 use crate::object::Object;
 use crate::object::key::KEY_BYTES_MAX;
-use crate::object::query::{KeyRange, Plan, Query};
+use crate::object::key_range::KeyRange;
+use crate::object::plan::Plan;
+use crate::object::query::Query;
 use crate::view::cursor::Place;
 use crate::view::page_start::PageStart;
 use crate::view::pagination::PageError;
@@ -124,10 +126,10 @@ fn checksum(format: char, fields: &[u8]) -> [u8; 4] {
 }
 
 /// Adds everything that a plan consists of, except the closures of its filters.
-fn add_plan<O>(hasher: &mut Hasher, plan: &Plan<O>) {
+fn add_plan(hasher: &mut Hasher, plan: &Plan) {
     match plan {
         Plan::All => hasher.update(b"*"),
-        Plan::Filter(_) => hasher.update(b"?"),
+        Plan::Filter => hasher.update(b"?"),
         Plan::Primary(range) => add_range(hasher, "", range),
         Plan::Range { index, range } => add_range(hasher, index, range),
         Plan::Not(plan) => {

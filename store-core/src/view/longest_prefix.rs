@@ -1,10 +1,11 @@
 //! Longest-prefix match: finds the longest key that is a prefix of a text, as in a routing table.
 
-use crate::engine::Table;
+use crate::engine::{Table, TableView};
 use crate::object::Object;
 use crate::object::index::Index;
 use crate::object::key::{KeyBuf, PrefixKey, common_prefix_len};
-use crate::object::query::{KeyRange, Query};
+use crate::object::key_range::KeyRange;
+use crate::object::query::Query;
 use crate::view::rows::Rows;
 
 impl<O: Object> Table<O> {
@@ -22,14 +23,16 @@ impl<O: Object> Table<O> {
     ) -> Rows<'_, O> {
         let mut open = KeyBuf::new();
         K::encode_prefix(text, &mut open);
-        let range = self.longest_prefix(self.def().position(index.name()), open.as_slice());
+        let range = self.view().longest_prefix(index.name(), open.as_slice());
         let query = range.map_or_else(Query::none, |range| Query::range(index.name(), range));
         self.find(query)
     }
+}
 
+impl TableView<'_> {
     /// Returns the range of the longest key that is a prefix of `open`, an encoded key without its terminator.
-    fn longest_prefix(&self, index: usize, open: &[u8]) -> Option<KeyRange> {
-        let mut len = open.len();
+    fn longest_prefix(&self, index: &'static str, open: &[u8]) -> Option<KeyRange> {
+        let (index, mut len) = (self.catalog.position(index), open.len());
         loop {
             let mut key = KeyBuf::from(&open[..len]);
             key.push_raw(&[0, 0]);

@@ -22,37 +22,36 @@
 //! ```
 //!
 //! A `ScanPlan` never changes. A reader has one `Pass`, with the state that its walks share, and a `Walk` for each scan in progress.
+//! Walks see a table as a `TableView`, so only the readers are compiled for each type of object.
 //!
 //! | step | module | what it decides |
 //! |---|---|---|
 //! | plan | `scan_plan`, `disjoint` | which ranges to scan. An *or* reads no entry twice |
-//! | | `operand` | how to check the further operands. It sorts lists of keys, and merges the bounds on one index |
+//! | | `object::condition` | how to check the further operands. Watches use the same form |
 //! | run | `walk` | the next piece, and whether to accept its objects. It counts the `work` |
 //! | | `range_scan` | at which entry a scan returns an object that has several keys |
 //! | | `shortcut`, `shortlist` | when to leave the scan's range, and how to sort |
-//! | | `repeats`, `scans_by_key` | which scan of an *or* returns an object |
+//! | | `repeats` | which scan of an *or* returns an object |
 //! | continue | `key_token`, `page_start`, `pagination` | how a place becomes a token, and whether another release may use it |
 //!
 //! A walk over one unique key only looks it up. `groups` walks nothing, but subtracts positions in a tree. So does `count`, if each entry
 //! of its scans is one object of the result.
 
 pub(crate) mod cursor;
-pub(crate) mod disjoint;
+mod disjoint;
 pub(crate) mod expires;
 pub(crate) mod groups;
 pub(crate) mod key_page;
 pub(crate) mod key_token;
 pub(crate) mod longest_prefix;
-mod operand;
 pub(crate) mod owned_rows;
 mod page_start;
 pub(crate) mod pagination;
-pub(crate) mod range_scan;
+mod range_scan;
 pub(crate) mod read;
 mod repeats;
 pub(crate) mod rows;
-pub(crate) mod scan_plan;
-mod scans_by_key;
+mod scan_plan;
 mod shortcut;
 mod shortlist;
 pub(crate) mod snapshot;

@@ -11,6 +11,7 @@ use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::view::read::Read as _;
 use crate::view::rows::Reader;
+use crate::view::scan_plan::ScanPlan;
 use crate::view::snapshot::Snapshot;
 use crate::view::walk::{Mark, Walk};
 use crate::view::work::QueryWork;
@@ -21,7 +22,7 @@ const PORTION_MAX: usize = 512;
 /// Iterator over the objects that match a query. It is `Send` and `'static`. Returned by [`Snapshot::find_owned`].
 pub struct OwnedRows<O, S: Schema> {
     view: Snapshot<S>,
-    reader: Box<Reader<O>>,
+    reader: Box<Reader>,
     mark: Option<Mark>,
     portion: VecDeque<Arc<O>>,
 }
@@ -46,10 +47,15 @@ impl<S: Schema> Snapshot<S> {
     /// # Panics
     /// If the query uses an index that the table does not have.
     #[must_use]
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "a query is made for one call"
+    )]
     pub fn find_owned<O: Kind<S>>(&self, query: Query<O>) -> OwnedRows<O, S> {
+        let plan = ScanPlan::of(self.tables().0.get::<O>(), &query);
         OwnedRows {
             view: self.clone(),
-            reader: Box::new(Reader::new(self.tables().0.get::<O>(), query)),
+            reader: Box::new(Reader::new(plan, &query)),
             mark: None,
             portion: VecDeque::new(),
         }
@@ -77,7 +83,7 @@ impl<O: Kind<S>, S: Schema> OwnedRows<O, S> {
             objects.clone().for_each(|it| read_ahead::of_shared(&**it));
             self.portion.extend(objects.cloned());
         }
-        self.mark = walk.map(|walk| walk.pause(table, &reader.plan, &reader.pass));
+        self.mark = walk.map(|walk| walk.pause(&table.view(), &reader.plan, &reader.pass));
     }
 }
 

@@ -6,8 +6,8 @@
 use crate::engine::Table;
 use crate::object::Object;
 use crate::object::key::{Key as _, KeyBuf};
+use crate::object::key_range::KeyRange;
 use crate::object::order::Order;
-use crate::object::query::KeyRange;
 use crate::view::cursor::Place;
 use crate::view::pagination::PageError;
 
@@ -55,15 +55,16 @@ impl<O: Object> Table<O> {
     }
 
     fn has_entry(&self, index: Option<usize>, key: &[u8]) -> bool {
-        let mut entries = self.entries(index, KeyRange::of_forms(key, None), false);
+        let table = self.view();
+        let mut entries = table.entries(index, KeyRange::of_forms(key, None), false);
         entries
             .next()
-            .is_some_and(|(run, at)| self.entry_key(index, &run, at) == key)
+            .is_some_and(|(run, at)| table.entry_key(index, &run, at) == key)
     }
 
     /// Returns `None` if there are no entries. Their order does not matter then.
     fn order_hashes(&self, index: Option<usize>) -> Option<OrderHashes> {
-        let (run, at) = self.entries(index, KeyRange::all(), false).next()?;
+        let (run, at) = self.view().entries(index, KeyRange::all(), false).next()?;
         let (object, mut description) = (self.row(run.slots()[at]), KeyBuf::new());
         if O::FORMAT != 1 {
             O::FORMAT.encode(&mut description);

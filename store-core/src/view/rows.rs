@@ -6,7 +6,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::engine::{BATCH, Run, Table};
+use crate::engine::{BATCH, Run, Table, TableView};
 use crate::object::Object;
 use crate::object::query::Query;
 use crate::view::repeats::Repeats;
@@ -21,8 +21,12 @@ impl<O: Object> Table<O> {
     /// If the query uses an index that the table does not have.
     #[must_use]
     #[inline(never)]
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "a query is made for one call"
+    )]
     pub fn find(&self, query: Query<O>) -> Rows<'_, O> {
-        Rows::new(self, Reader::new(self, query))
+        Rows::new(self, Reader::new(ScanPlan::of(self, &query), &query))
     }
 
     /// Returns the number of objects that match a query.
@@ -35,15 +39,16 @@ impl<O: Object> Table<O> {
     /// same holds for a range, a prefix, two bounds, and each key of a list. Other queries cost what [`Table::find`] costs.
     #[must_use]
     #[inline(never)]
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "a query is made for one call"
+    )]
     pub fn count(&self, query: Query<O>) -> usize {
-        let (plan, mut counted) = (ScanPlan::new(self, query.plan), 0);
-        if !(0..plan.scans().len()).all(|scan| plan.accepts_all(self, scan, 0)) {
-            return Rows::new(self, Reader::of(plan, query.reverse, query.limit)).count();
+        let plan = ScanPlan::of(self, &query);
+        match plan.count(&self.view()) {
+            Some(count) => count.min(query.limit),
+            None => Rows::new(self, Reader::new(plan, &query)).count(),
         }
-        for scan in plan.scans() {
-            counted += self.count_range(scan.index, scan.range.bounds());
-        }
-        counted.min(query.limit)
     }
 }
 
@@ -59,15 +64,15 @@ pub struct Rows<'a, O: Object> {
     returned: usize,
     fetched: usize,
     table: &'a Table<O>,
-    reader: Reader<O>,
+    reader: Reader,
     walk: Option<Walk<'a>>,
 }
 
 type Batch<'a, O> = [Option<&'a Arc<O>>; BATCH];
 
 /// Fills batches from one scan after the other. It borrows nothing, so its owner holds the table and the current walk.
-pub(super) struct Reader<O> {
-    pub(super) plan: ScanPlan<O>,
+pub(super) struct Reader {
+    pub(super) plan: ScanPlan,
     pub(super) pass: Pass,
     /// The number of scans that have ended.
     ended: usize,
@@ -78,7 +83,7 @@ pub(super) struct Reader<O> {
 
 impl<'a, O: Object> Rows<'a, O> {
     #[inline]
-    const fn new(table: &'a Table<O>, reader: Reader<O>) -> Self {
+    const fn new(table: &'a Table<O>, reader: Reader) -> Self {
         Self {
             batch: [None; BATCH],
             returned: 0,
@@ -124,54 +129,47 @@ impl<'a, O: Object> Iterator for Rows<'a, O> {
     }
 }
 
-impl<O: Object> Reader<O> {
-    #[inline]
-    pub(super) fn new(table: &Table<O>, query: Query<O>) -> Self {
-        Self::of(ScanPlan::new(table, query.plan), query.reverse, query.limit)
-    }
+/// What a reader has found in one step.
+enum Fetched<'a> {
+    /// Entries whose objects have yet to be checked.
+    Run(Run<'a>),
+    /// An accepted object.
+    Slot(u32),
+    Nothing,
+}
 
+impl Reader {
     #[inline]
-    fn of(plan: ScanPlan<O>, reverse: bool, limit: usize) -> Self {
-        let repeats = if reverse {
+    pub(super) fn new<O>(plan: ScanPlan, query: &Query<O>) -> Self {
+        let repeats = if query.reverse {
             Repeats::Computed
         } else {
             Repeats::Remembered(None)
         };
         Self {
             plan,
-            pass: Pass::new(reverse, repeats),
+            pass: Pass::new(query.reverse, repeats),
             ended: 0,
-            remaining: limit,
+            remaining: query.limit,
             batch_size: 16,
         }
     }
 
     /// Reads the next piece into a batch. Returns the number of accepted objects, or `None` at the end.
     #[inline]
-    pub(super) fn fetch<'a>(
+    pub(super) fn fetch<'a, O: Object>(
         &mut self,
         table: &'a Table<O>,
         current: &mut Option<Walk<'a>>,
         batch: &mut Batch<'a, O>,
     ) -> Option<usize> {
-        let scan = self
-            .plan
-            .position(self.ended, self.pass.reverse)
-            .filter(|_| self.remaining > 0)?;
-        let walk = current.get_or_insert_with(|| Walk::new(scan, None));
-        let want = self.batch_size.min(self.remaining);
-        let fetched = match walk.next(table, &self.plan, &mut self.pass, want) {
-            Some(Piece::Run(run)) => self.fetch_from(table, walk, run, batch),
-            Some(Piece::Miss(_)) => 0,
-            Some(piece) => {
-                batch[0] = walk.object(table, &self.plan, &mut self.pass, piece);
-                usize::from(batch[0].is_some())
+        let fetched = match self.step(&table.view(), current)? {
+            Fetched::Run(run) => self.fetch_from(table, current.as_mut()?, run, batch),
+            Fetched::Slot(slot) => {
+                batch[0] = Some(table.row(slot));
+                1
             }
-            None => {
-                *current = None;
-                self.ended += 1;
-                0
-            }
+            Fetched::Nothing => 0,
         };
         if fetched > 0 {
             (self.remaining, self.batch_size) = (self.remaining - fetched, BATCH);
@@ -179,8 +177,32 @@ impl<O: Object> Reader<O> {
         Some(fetched)
     }
 
+    fn step<'a>(
+        &mut self,
+        table: &TableView<'a>,
+        current: &mut Option<Walk<'a>>,
+    ) -> Option<Fetched<'a>> {
+        let Self { plan, pass, .. } = self;
+        let scan = plan.position(self.ended, pass.reverse);
+        let scan = scan.filter(|_| self.remaining > 0)?;
+        let walk = current.get_or_insert_with(|| Walk::new(scan, None));
+        let want = self.batch_size.min(self.remaining);
+        Some(match walk.next(table, plan, pass, want) {
+            Some(Piece::Run(run)) => Fetched::Run(run),
+            Some(piece) => {
+                let slot = walk.accepted(table, plan, pass, piece);
+                slot.map_or(Fetched::Nothing, Fetched::Slot)
+            }
+            None => {
+                *current = None;
+                self.ended += 1;
+                Fetched::Nothing
+            }
+        })
+    }
+
     /// Reads the objects of a run, and returns how many of them it has kept.
-    fn fetch_from<'a>(
+    fn fetch_from<'a, O: Object>(
         &mut self,
         table: &'a Table<O>,
         walk: &mut Walk<'a>,
@@ -192,12 +214,14 @@ impl<O: Object> Reader<O> {
         if pass.reverse {
             batch[..len].reverse();
         }
-        if walk.accepts_all(table, plan) {
+        let (table, mut kept) = (table.view(), 0);
+        if walk.accepts_all(&table, plan) {
             return len;
         }
-        let mut kept = 0;
         for (at, position) in run.positions(pass.reverse).enumerate() {
-            if walk.accepts(table, plan, pass, slots[position], Some((&run, position))) {
+            let object: &O = batch[at].expect("an object for each entry");
+            let (object, entry) = ((slots[position], object as _), Some((&run, position)));
+            if walk.accepts(&table, plan, pass, object, entry) {
                 batch[kept] = batch[at];
                 kept += 1;
             }

@@ -2,50 +2,64 @@
 //!
 //! Page tokens contain the number of a scan. So the number and the order of the scans depend only on the query, and never on the objects.
 
-use std::sync::OnceLock;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use smallvec::SmallVec;
 
-use crate::engine::Table;
+use crate::engine::{Table, TableView};
 use crate::object::Object;
-use crate::object::query::{KeyRange, Plan};
+use crate::object::candidate::Candidate;
+use crate::object::condition::{Condition, Filter, Preparation};
+use crate::object::key::KeyBuf;
+use crate::object::key_range::KeyRange;
+use crate::object::lookup::Lookup;
+use crate::object::plan::Plan;
+use crate::object::query::Query;
 use crate::view::disjoint::disjoint;
-use crate::view::operand::Operand;
-use crate::view::range_scan::{RangeScan, matches};
-use crate::view::scans_by_key::ScansByKey;
+use crate::view::range_scan::RangeScan;
 
-/// The range scans of a query. It is valid for each version of its table in which the same indexes have [single keys](Table::has_single_keys).
-pub(crate) struct ScanPlan<O> {
-    scans: Scans<O>,
+/// The range scans of a query. It is valid for each version of its table in which the same indexes have
+/// [single keys](TableView::has_single_keys).
+pub(super) struct ScanPlan {
+    scans: Scans,
     /// The further operands of all scans.
-    shared: Vec<Operand<O>>,
+    shared: Vec<Condition>,
     /// Whether several scans may find the same object.
     pub(super) has_repeats: bool,
-    by_key: OnceLock<Box<ScansByKey>>,
+    lookup: OnceLock<Box<Lookup>>,
 }
 
 /// Most queries have one scan, and need no allocation.
-type Scans<O> = SmallVec<[RangeScan<O>; 1]>;
+type Scans = SmallVec<[RangeScan; 1]>;
 
-impl<O: Object> ScanPlan<O> {
-    #[inline(never)]
-    pub(crate) fn new(table: &Table<O>, plan: Plan<O>) -> Self {
-        let mut shared = Vec::new();
-        let mut scans = split(table, plan, &mut shared);
+/// Takes a scan that finds an object, and the key of the entry at which it returns the object.
+pub(super) type Found<'f> = dyn FnMut(usize, &[u8]) + 'f;
+
+impl ScanPlan {
+    #[inline]
+    pub(super) fn of<O: Object>(table: &Table<O>, query: &Query<O>) -> Self {
+        Self::new(&table.view(), &query.plan, query.filters())
+    }
+
+    fn new(table: &TableView<'_>, plan: &Plan, filters: Vec<Filter>) -> Self {
+        let (mut shared, has_single_keys) = (Vec::new(), |index| table.has_single_keys(index));
+        let mut preparation = Preparation::new(table.catalog, &has_single_keys, filters);
+        let mut scans = split(&mut preparation, plan, &mut shared);
         apply_bounds(table, &mut scans, &mut shared);
-        let is_disjoint = |scan: &RangeScan<O>| {
-            scan.own.is_empty() && scan.index == scans[0].index && table.has_single_keys(scan.index)
+        let is_disjoint = |scan: &RangeScan| {
+            scan.own.is_empty() && scan.index == scans[0].index && has_single_keys(scan.index)
         };
         Self {
             has_repeats: scans.len() > 1 && !scans.iter().all(is_disjoint),
             scans,
             shared,
-            by_key: OnceLock::new(),
+            lookup: OnceLock::new(),
         }
     }
 
     /// Returns the scans, in forward order.
-    pub(super) fn scans(&self) -> &[RangeScan<O>] {
+    pub(super) fn scans(&self) -> &[RangeScan] {
         &self.scans
     }
 
@@ -56,25 +70,21 @@ impl<O: Object> ScanPlan<O> {
     }
 
     /// Returns the further operands of a scan, in the order in which they are checked.
-    pub(super) fn operands(&self, scan: usize) -> impl Iterator<Item = &Operand<O>> {
-        self.scans()[scan].own.iter().chain(&self.shared)
+    pub(super) fn operands(&self, scan: usize) -> impl Iterator<Item = &Condition> {
+        let own = self.scans()[scan].own.iter().map(Arc::as_ref);
+        own.chain(&self.shared)
     }
 
     /// Whether an object matches the further operands of a scan. It is known to match the one at the position `proven`.
     #[inline]
     pub(super) fn matches(
         &self,
-        table: &Table<O>,
         scan: usize,
-        slot: u32,
+        candidate: &mut Candidate<'_>,
         proven: Option<usize>,
     ) -> bool {
-        for (at, operand) in self.operands(scan).enumerate() {
-            if proven != Some(at) && !matches(table.def(), operand, table.row(slot)) {
-                return false;
-            }
-        }
-        true
+        let mut operands = self.operands(scan).enumerate();
+        operands.all(|(at, operand)| proven == Some(at) || operand.matches(candidate))
     }
 
     /// Whether no other scan uses the same [shortcut](super::shortcut).
@@ -83,75 +93,131 @@ impl<O: Object> ScanPlan<O> {
     }
 
     /// Whether each entry of a scan is one object of the result, if it is known to match `proven` further operands.
-    pub(super) fn accepts_all(&self, table: &Table<O>, scan: usize, proven: usize) -> bool {
+    #[inline]
+    pub(super) fn accepts_all(&self, table: &TableView<'_>, scan: usize, proven: usize) -> bool {
         let scan = &self.scans()[scan];
         !self.has_repeats
             && scan.own.len() + self.shared.len() == proven
             && table.has_objects_once(scan.index, &scan.range)
     }
 
-    pub(super) fn by_key(&self) -> &ScansByKey {
-        self.by_key
-            .get_or_init(|| Box::new(ScansByKey::new(self.scans())))
+    /// Returns the size of the result, if the trees know it.
+    pub(super) fn count(&self, table: &TableView<'_>) -> Option<usize> {
+        let count = |scan: &RangeScan| table.count_range(scan.index, scan.range.bounds());
+        let is_known = (0..self.scans.len()).all(|scan| self.accepts_all(table, scan, 0));
+        is_known.then(|| self.scans.iter().map(count).sum())
+    }
+
+    /// Returns the scans by their keys. The first call sorts them.
+    pub(super) fn lookup(&self) -> &Lookup {
+        self.lookup.get_or_init(|| {
+            let guards: Vec<_> = self.scans.iter().map(RangeScan::guards).collect();
+            Box::new(Lookup::new(&guards))
+        })
+    }
+
+    /// Whether a scan before this one returns an object.
+    pub(super) fn is_found_before(&self, scan: usize, candidate: &mut Candidate<'_>) -> bool {
+        let possible = self.lookup().operands_for(candidate);
+        let mut earlier = possible.iter().take_while(|at| **at < scan);
+        earlier.any(|at| self.scans[*at].finds(candidate))
+    }
+
+    /// Says where a scan, and those that share its shortcut, return an object. Returns the number of keys that it has needed for that.
+    pub(super) fn locate(
+        &self,
+        scan: usize,
+        candidate: &mut Candidate<'_>,
+        found: &mut Found<'_>,
+    ) -> usize {
+        if self.is_alone(scan) {
+            if let Some(key) = self.scans[scan].entry_key(candidate) {
+                found(scan, key.as_slice());
+            }
+            return candidate.keys(self.scans[scan].index).len();
+        }
+        let mut firsts = BTreeMap::<usize, KeyBuf>::new();
+        let keys = self.lookup().visit(candidate, &mut |at, key| {
+            if !self.is_alone(at) && firsts.get(&at).is_none_or(|first| key < first.as_slice()) {
+                firsts.insert(at, key.into());
+            }
+        });
+        for (at, mut key) in firsts {
+            self.scans[at].end_entry_key(candidate, &mut key);
+            found(at, key.as_slice());
+        }
+        keys
     }
 }
 
 /// Returns the scans of a plan, and adds the further operands that they all have to `shared`.
-fn split<O: Object>(table: &Table<O>, plan: Plan<O>, shared: &mut Vec<Operand<O>>) -> Scans<O> {
+fn split(preparation: &mut Preparation<'_>, plan: &Plan, shared: &mut Vec<Condition>) -> Scans {
     match plan {
-        Plan::All => [RangeScan::new(None, KeyRange::all())].into(),
-        Plan::Primary(range) => [RangeScan::new(None, range)].into(),
-        Plan::Range { index, range } => {
-            [RangeScan::new(Some(table.def().position(index)), range)].into()
+        Plan::Primary(range) | Plan::Range { range, .. } => {
+            let index = preparation.range(plan).and_then(|(index, _)| index);
+            [RangeScan::new(index, range.clone())].into()
+        }
+        Plan::All | Plan::Not(_) | Plan::Filter => {
+            preparation.add_operand(plan, shared);
+            [RangeScan::new(None, KeyRange::all())].into()
         }
         Plan::Or(plans) => {
             let mut scans = Vec::with_capacity(plans.len());
             for plan in plans {
-                let mut own = Vec::new();
-                for mut scan in split(table, plan, &mut own) {
-                    scan.own.extend_from_slice(&own);
-                    scans.push(scan);
+                let (mut own, first) = (Vec::new(), scans.len());
+                scans.extend(split(preparation, plan, &mut own));
+                // The scans of an *and* keep their numbers only if `disjoint` leaves them alone.
+                if own.is_empty() && matches!(plan, Plan::And(_)) {
+                    own.push(Condition::all());
+                }
+                for operand in own.into_iter().map(Arc::new) {
+                    for scan in &mut scans[first..] {
+                        scan.own.push(Arc::clone(&operand));
+                    }
                 }
             }
             disjoint(scans).into()
         }
-        Plan::And(mut plans) => {
-            let first = plans.iter().position(has_ranges).unwrap_or(0);
-            let scans = split(table, plans.remove(first).unwrap_or(Plan::All), shared);
-            table.add_operands(&plans, shared);
+        Plan::And(plans) => {
+            let (first, mut scans) = (plans.iter().position(has_ranges).unwrap_or(0), Scans::new());
+            for (at, plan) in plans.iter().enumerate() {
+                if at == first {
+                    scans = split(preparation, plan, shared);
+                } else {
+                    preparation.add_operand(plan, shared);
+                }
+            }
             scans
         }
-        Plan::Not(_) | Plan::Filter(_) => split(table, Plan::And([Plan::All, plan].into()), shared),
     }
 }
 
-/// Narrows each scan to the [bounds](Table::bound) on its index. Drops the shared bounds that no scan needs to check any more.
-fn apply_bounds<O: Object>(
-    table: &Table<O>,
-    scans: &mut [RangeScan<O>],
-    shared: &mut Vec<Operand<O>>,
-) {
+/// Narrows each scan to the bounds on its index: ranges in an index in which no object has several keys. Drops the shared bounds that no
+/// scan needs to check any more.
+fn apply_bounds(table: &TableView<'_>, scans: &mut [RangeScan], shared: &mut Vec<Condition>) {
+    // Returns whether each object of the scan meets the operand now.
+    let narrow = |index, range: &mut KeyRange, operand: &Condition| {
+        let bound = operand.keys().filter(|(of, _)| *of == index);
+        bound.is_some_and(|(_, set)| table.has_single_keys(index) && set.trim(range))
+    };
     for scan in &mut *scans {
-        for (index, bound) in scan.own.iter().filter_map(|it| table.bound(it)) {
-            if index == scan.index {
-                scan.range.narrow(bound);
-            }
+        for operand in &scan.own {
+            narrow(scan.index, &mut scan.range, operand);
         }
     }
     shared.retain(|operand| {
-        table.bound(operand).is_none_or(|(index, bound)| {
-            for scan in scans.iter_mut().filter(|scan| scan.index == index) {
-                scan.range.narrow(bound);
-            }
-            scans.iter().any(|scan| scan.index != index)
-        })
+        let mut is_needed = false;
+        for scan in &mut *scans {
+            is_needed |= !narrow(scan.index, &mut scan.range, operand);
+        }
+        is_needed
     });
 }
 
 /// Whether ranges of indexes are enough to find all objects of a plan.
-fn has_ranges<O>(plan: &Plan<O>) -> bool {
+fn has_ranges(plan: &Plan) -> bool {
     match plan {
-        Plan::All | Plan::Not(_) | Plan::Filter(_) => false,
+        Plan::All | Plan::Not(_) | Plan::Filter => false,
         Plan::Primary(_) | Plan::Range { .. } => true,
         Plan::Or(plans) => plans.iter().all(has_ranges),
         Plan::And(plans) => plans.iter().any(has_ranges),

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use crate::engine::{BATCH, Table};
-use crate::object::Object;
-use crate::object::query::KeyRange;
-use crate::view::operand::RangeSet;
+use crate::engine::{BATCH, TableView};
+use crate::object::key_range::KeyRange;
+use crate::object::ranges::RangeSet;
+use crate::view::scan_plan::ScanPlan;
 use crate::view::work::QueryWork;
 
 /// A sort pauses once it has computed more than this many keys for each object that the scans have rejected.
@@ -23,10 +23,10 @@ pub(super) struct Cover {
 
 impl Cover {
     /// Counts a set of ranges. Of several, it takes the slots of each range that lies within one leaf.
-    pub(super) fn of<O: Object>(table: &Table<O>, index: Option<usize>, set: &RangeSet) -> Self {
+    pub(super) fn of(table: &TableView<'_>, index: Option<usize>, set: &RangeSet) -> Self {
         let (mut cover, mut scan) = (Self::default(), table.scan(index, false));
         for range in set.iter() {
-            if set.single().is_none() {
+            if set.len() > 1 {
                 scan.skip();
                 let run = table.next_run(index, &mut scan, range.bounds());
                 if scan.is_done() {
@@ -37,7 +37,7 @@ impl Cover {
                 }
             }
             cover.entries += table.count_range(index, range.bounds());
-            cover.ranges.push((index, range.clone()));
+            cover.ranges.push((index, range.to_range()));
         }
         cover
     }
@@ -54,7 +54,7 @@ impl Cover {
         self.ranges.first().filter(|_| is_single)
     }
 
-    fn all_slots<O: Object>(&self, table: &Table<O>) -> Vec<u32> {
+    fn all_slots(&self, table: &TableView<'_>) -> Vec<u32> {
         let mut slots = Vec::with_capacity(self.entries);
         slots.extend_from_slice(&self.slots);
         for (index, range) in &self.ranges {
@@ -66,12 +66,6 @@ impl Cover {
         slots
     }
 }
-
-/// Takes a scan that finds an object, and the key of the entry at which it returns the object.
-pub(super) type Found<'f> = dyn FnMut(usize, &[u8]) + 'f;
-
-/// Says where the scans return an object. Returns the number of the object's keys that it has computed for that.
-type Locate<'l, O> = dyn Fn(&O, &mut Found<'_>) -> usize + 'l;
 
 /// A sort and its result. Finding the place of an object computes all its keys in the scanned index, so objects with many keys make it pause.
 #[derive(Default)]
@@ -95,14 +89,13 @@ impl Shortlist {
         self.slots.is_some()
     }
 
-    /// Sorts the objects of a cover, as far as the `rejected` objects pay for it. Returns whether the list is complete.
-    #[inline(never)]
-    pub(super) fn advance<O: Object>(
+    /// Sorts the objects of a cover for a scan, as far as the `rejected` objects pay for it. Returns whether the list is complete.
+    pub(super) fn advance(
         &mut self,
-        table: &Table<O>,
+        table: &TableView<'_>,
+        (plan, scan): (&ScanPlan, usize),
         cover: &Cover,
         rejected: usize,
-        locate: &Locate<'_, O>,
         work: &mut QueryWork,
     ) -> bool {
         let slots = self.slots.get_or_insert_with(|| {
@@ -114,19 +107,20 @@ impl Shortlist {
             return true;
         }
         for slots in slots[self.located..].chunks(BATCH) {
-            // This prefetches the objects.
-            table.rows(slots, &mut [None; BATCH]);
+            table.prefetch(slots);
             for &slot in slots {
                 if self.computed_keys > KEYS_PER_REJECTION * rejected {
                     return false;
                 }
-                self.computed_keys += locate(table.row(slot), &mut |scan, bytes| {
+                let mut candidate = table.candidate(slot);
+                self.computed_keys += plan.locate(scan, &mut candidate, &mut |scan, bytes| {
                     let key = self.keys.len()..self.keys.len() + bytes.len();
                     self.keys.extend_from_slice(bytes);
                     self.entries.push(Entry { scan, key, slot });
                 });
                 self.located += 1;
                 work.objects += 1;
+                work.checks += candidate.checks;
             }
         }
         self.sort();

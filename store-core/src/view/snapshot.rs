@@ -106,6 +106,10 @@ impl<S: Schema> Snapshot<S> {
         since = "0.2.3",
         note = "use `Read::page_after` or `Read::page_by_index`, whose tokens survive writes"
     )]
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "a query is made for one call"
+    )]
     pub fn page<O: Kind<S>>(
         &self,
         query: Query<O>,
@@ -130,7 +134,7 @@ impl<S: Schema> Snapshot<S> {
         // An empty page would have no last object to continue from.
         let (size, left) = (size.max(1), query.limit.saturating_sub(before));
         let table = self.root.tables.get::<O>();
-        let (objects, next, _) = table.page_at(query, size.min(left), &start)?;
+        let (objects, next, _) = table.page_at(&query, size.min(left), &start)?;
         let next = next
             .filter(|_| size < left)
             .map(|PageStart { place, order }| PageToken {

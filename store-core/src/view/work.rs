@@ -25,6 +25,8 @@ pub struct QueryWork {
     pub entries: usize,
     /// How often it has read an object: to return it, to check it, or to sort it.
     pub objects: usize,
+    /// How often it has checked an object against a range, a list of keys or a filter. Checking a list of n keys takes O(log n).
+    pub checks: usize,
     /// Whether it has begun to sort the objects of a later operand, as [`Query::and`](crate::Query::and) describes.
     pub has_sorted: bool,
 }

@@ -3,9 +3,8 @@
 //! The log does not store the old object of an update, and on a full disk it stores only the key of a deleted object. The primary key
 //! is always known, and it never changes.
 
-use crate::object::Object;
-use crate::object::key::KeyBuf;
-use crate::object::query::{Contains, Plan};
+use crate::object::candidate::Candidate;
+use crate::object::condition::Condition;
 
 /// An answer in three-valued logic. *And* is the minimum, and *or* is the maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,16 +36,15 @@ impl Match {
         any
     }
 
-    /// Returns whether an object matches a plan, if only its primary key is known.
-    pub(crate) fn by_key<O: Object>(plan: &Plan<O, impl Contains>, key: &O::Key) -> Self {
-        let of = |plan| Self::by_key(plan, key);
-        match plan {
-            Plan::All => Self::Yes,
-            Plan::Primary(range) => range.contains(KeyBuf::of(key).as_slice()).into(),
-            Plan::Range { .. } | Plan::Filter(_) => Self::Unknown,
-            Plan::And(plans) => plans.iter().map(of).min().unwrap_or(Self::Yes),
-            Plan::Or(plans) => Self::any(plans.iter().map(of)),
-            Plan::Not(plan) => match of(plan) {
+    /// Returns whether an object matches a condition, if only its primary key is known.
+    pub(crate) fn by_key(condition: &Condition, candidate: &mut Candidate<'_>) -> Self {
+        let mut of = |condition| Self::by_key(condition, candidate);
+        match condition {
+            Condition::Keys(None, _) => condition.matches(candidate).into(),
+            Condition::Keys(..) | Condition::Filter(_) => Self::Unknown,
+            Condition::And(all) => all.iter().map(of).min().unwrap_or(Self::Yes),
+            Condition::Or(any, _) => Self::any(any.iter().map(of)),
+            Condition::Not(condition) => match of(condition) {
                 Self::No => Self::Yes,
                 Self::Unknown => Self::Unknown,
                 Self::Yes => Self::No,

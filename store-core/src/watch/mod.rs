@@ -12,13 +12,14 @@ use std::sync::Arc;
 
 use watch_queue::{Options, Queue, Subscriber, TopicSet};
 
+use crate::object::candidate::Candidate;
+use crate::object::condition::Condition;
 use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::event::{Change, Event};
 use crate::schema::kind::Kind;
-use crate::view::range_scan::matches;
 use crate::watch::matching::{Known, Match};
-use crate::watch::selection::{Selection, compact};
+use crate::watch::selection::Selection;
 
 type Accept<S> = Arc<dyn Fn(&Event<S>, Known) -> Match + Send + Sync>;
 
@@ -95,19 +96,25 @@ impl<S: Schema> Watch<S> {
     /// # Panics
     /// If the query uses an index that [`Object::indexes`](crate::Object::indexes) does not list.
     #[must_use]
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "a query is made for one call"
+    )]
     pub fn query<O: Kind<S>>(query: Query<O>) -> Self {
-        let plan = compact(O::table(), query.plan);
-        let selection = Selection::of(O::ORDINAL, &plan);
+        let selection = Selection::of(O::ORDINAL, O::table(), &query.plan);
+        let condition = Condition::of(O::table(), &query.plan, query.filters());
         let accept = move |event: &Event<S>, known| {
             let Some(change) = event.of::<O>() else {
                 return Match::No;
             };
-            let finds = |object: &O| matches(O::table(), &plan, object);
+            let new = &mut Candidate::new(O::table(), &**change.object());
             match change {
-                _ if known == Known::Key => Match::by_key(&plan, change.object().key()),
-                _ if finds(change.object()) => Match::Yes,
-                Change::Updated { old: Some(old), .. } => finds(old).into(),
-                Change::Updated { old: None, new } => Match::by_key(&plan, new.key()),
+                _ if known == Known::Key => Match::by_key(&condition, new),
+                _ if condition.matches(new) => Match::Yes,
+                Change::Updated { old: Some(old), .. } => {
+                    condition.matches(new.replace(&**old)).into()
+                }
+                Change::Updated { old: None, .. } => Match::by_key(&condition, new),
                 Change::Created(_) | Change::Deleted(_) => Match::No,
             }
         };

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::object::query::Plan;
-use crate::schema::Schema;
+use crate::object::candidate::{Candidate, Catalog};
+use crate::object::condition::Condition;
 use crate::schema::event::Change;
-use crate::schema::kind::Kind;
-use crate::view::range_scan::matches;
 use crate::watch::matching::Match;
 
 /// The effect of a change on the result of a query. To keep the result of a snapshot up to date, apply these in order.
@@ -33,13 +31,14 @@ pub enum ResultChange<'a, O> {
     },
 }
 
-impl<'a, O> ResultChange<'a, O> {
+impl<'a, O: 'static> ResultChange<'a, O> {
     /// Returns the effect of a change, or `None` if there is none.
-    pub(crate) fn of<S: Schema>(change: &Change<'a, O>, plan: &Plan<O>) -> Option<Self>
-    where
-        O: Kind<S>,
-    {
-        let finds = |object: &O| matches(O::table(), plan, object);
+    pub(crate) fn of(
+        change: &Change<'a, O>,
+        catalog: &dyn Catalog,
+        query: &Condition,
+    ) -> Option<Self> {
+        let finds = |object: &O| query.matches(&mut Candidate::new(catalog, object));
         match *change {
             Change::Created(new) => finds(new).then_some(Self::Entered(new)),
             Change::Deleted(old) => finds(old).then_some(Self::Left {
@@ -48,7 +47,8 @@ impl<'a, O> ResultChange<'a, O> {
             }),
             Change::Updated { old: None, new } if finds(new) => Some(Self::Entered(new)),
             Change::Updated { old: None, new } => {
-                let may_have_left = Match::by_key(plan, new.key()) != Match::No;
+                let may_have_left =
+                    Match::by_key(query, &mut Candidate::new(catalog, &**new)) != Match::No;
                 may_have_left.then_some(Self::Left {
                     old: None,
                     new: None,

@@ -1,9 +1,6 @@
 //! Translates a query into selectors, by which the queue finds a watch without visiting the others.
 //!
-//! ```text
-//! Query ── compact ──> WatchPlan ─┬─ selection ──> selectors: the queue looks up the keys of each event among them
-//!                                 └─ predicate: runs on the events that the selectors find, unless they are exact
-//! ```
+//! The queue looks up the keys of each event among the selectors. Unless they are exact, the query then checks the events that they find.
 //!
 //! Invariant: if an object matches a plan, its keys meet one of the plan's selectors.
 
@@ -11,20 +8,17 @@ use std::collections::VecDeque;
 
 use watch_queue::{KeyCondition, Selector};
 
-use crate::engine::TableDef;
-use crate::object::Object;
-use crate::object::query::{Contains, KeyRange, Plan};
+use crate::object::candidate::Catalog;
+use crate::object::key_range::KeyRange;
+use crate::object::plan::Plan;
 use crate::object::topic::{Topic, dimension_of};
 
 /// An *and* of *or*s needs a selector for each combination of their operands. It gets at most this many, or as many as its largest *or*
 /// has operands. The predicate checks the *or*s that are left out.
 const COMBINATIONS_MAX: usize = 16;
 
-/// A plan whose ranges share their bytes with the selectors.
-pub(crate) type WatchPlan<O> = Plan<O, KeyCondition>;
-
 /// Conditions that must all hold. Without any, it stands for the whole table.
-type Conjunction<'a> = Vec<&'a KeyCondition>;
+type Conjunction = Vec<KeyCondition>;
 
 /// The events for which a commit visits a watch.
 #[derive(Clone)]
@@ -47,23 +41,18 @@ impl Selection {
     };
 
     /// Returns the selection of a plan on the table with this ordinal.
-    #[inline(never)]
-    pub(crate) fn of<O>(ordinal: usize, plan: &WatchPlan<O>) -> Self {
-        Self::of_alternatives(ordinal, &alternatives(plan), is_exact(plan))
-    }
-
-    fn of_alternatives(ordinal: usize, alternatives: &[Conjunction<'_>], is_exact: bool) -> Self {
-        let selector = |conditions: &Conjunction<'_>| {
+    ///
+    /// # Panics
+    /// If the plan uses an index that the table lacks.
+    pub(crate) fn of(ordinal: usize, catalog: &dyn Catalog, plan: &Plan) -> Self {
+        let selector = |conditions: Conjunction| {
             let table = Selector::new(Topic::table(ordinal));
-            conditions
-                .iter()
-                .copied()
-                .cloned()
-                .fold(table, Selector::and)
+            conditions.into_iter().fold(table, Selector::and)
         };
+        let selectors = alternatives(catalog, plan).into_iter().map(selector);
         Self {
-            selectors: Some(alternatives.iter().map(selector).collect()),
-            is_exact,
+            selectors: Some(selectors.collect()),
+            is_exact: is_exact(plan),
         }
     }
 
@@ -74,33 +63,6 @@ impl Selection {
             (Some(all), Some(more)) => all.extend(more),
             _ => self.selectors = None,
         }
-    }
-}
-
-impl Contains for KeyCondition {
-    fn contains(&self, key: &[u8]) -> bool {
-        self.accepts(key)
-    }
-}
-
-/// Converts the plan of a query.
-///
-/// # Panics
-/// If the plan uses an index that the table lacks.
-#[inline(never)]
-pub(crate) fn compact<O: Object>(table: &TableDef<O>, plan: Plan<O>) -> WatchPlan<O> {
-    let all = |plans: VecDeque<_>| plans.into_iter().map(|plan| compact(table, plan)).collect();
-    match plan {
-        Plan::All => Plan::All,
-        Plan::Primary(range) => Plan::Primary(condition(None, &range)),
-        Plan::Range { index, range } => Plan::Range {
-            index,
-            range: condition(Some(table.position(index)), &range),
-        },
-        Plan::And(plans) => Plan::And(all(plans)),
-        Plan::Or(plans) => Plan::Or(all(plans)),
-        Plan::Not(plan) => Plan::Not(Box::new(compact(table, *plan))),
-        Plan::Filter(accept) => Plan::Filter(accept),
     }
 }
 
@@ -115,34 +77,28 @@ fn condition(index: Option<usize>, range: &KeyRange) -> KeyCondition {
 
 /// Whether the selectors of a plan find only the changes that match it. Those of an *and* do not, because the old object may meet one
 /// condition and the new object the other.
-fn is_exact<O>(plan: &WatchPlan<O>) -> bool {
+fn is_exact(plan: &Plan) -> bool {
     match plan {
         Plan::All | Plan::Primary(_) | Plan::Range { .. } => true,
         Plan::Or(plans) => plans.iter().all(is_exact),
-        Plan::And(_) | Plan::Not(_) | Plan::Filter(_) => false,
+        Plan::And(_) | Plan::Not(_) | Plan::Filter => false,
     }
 }
 
 /// Returns conjunctions such that every object that matches the plan meets at least one.
-fn alternatives<O>(plan: &WatchPlan<O>) -> Vec<Conjunction<'_>> {
+fn alternatives(catalog: &dyn Catalog, plan: &Plan) -> Vec<Conjunction> {
+    let of_all = |plans: &VecDeque<_>| plans.iter().map(|it| alternatives(catalog, it)).collect();
     match plan {
-        Plan::All | Plan::Not(_) | Plan::Filter(_) => vec![Vec::new()],
-        Plan::Primary(range) | Plan::Range { range, .. } => vec![vec![range]],
-        Plan::And(plans) => combinations(of_operands(plans)),
-        Plan::Or(plans) => union(of_operands(plans)),
+        Plan::All | Plan::Not(_) | Plan::Filter => vec![Vec::new()],
+        Plan::Primary(range) => vec![vec![condition(None, range)]],
+        Plan::Range { index, range } => vec![vec![condition(Some(catalog.position(index)), range)]],
+        Plan::And(plans) => combinations(of_all(plans)),
+        Plan::Or(plans) => union(of_all(plans)),
     }
-}
-
-fn of_operands<O>(plans: &VecDeque<WatchPlan<O>>) -> Vec<Vec<Conjunction<'_>>> {
-    let mut operands = Vec::with_capacity(plans.len());
-    for plan in plans {
-        operands.push(alternatives(plan));
-    }
-    operands
 }
 
 /// Returns the alternatives of an *or*, from those of its operands.
-fn union(operands: Vec<Vec<Conjunction<'_>>>) -> Vec<Conjunction<'_>> {
+fn union(operands: Vec<Vec<Conjunction>>) -> Vec<Conjunction> {
     let all: Vec<_> = operands.into_iter().flatten().collect();
     if all.iter().any(Vec::is_empty) {
         return vec![Vec::new()];
@@ -154,10 +110,10 @@ fn union(operands: Vec<Vec<Conjunction<'_>>>) -> Vec<Conjunction<'_>> {
 ///
 /// Single keys come before ranges, here and within each conjunction: a key of an event equals at most one of them, but may be in many
 /// ranges. Otherwise, the order of the operands stays.
-fn combinations(mut operands: Vec<Vec<Conjunction<'_>>>) -> Vec<Conjunction<'_>> {
-    let lacks_key = |conditions: &Conjunction<'_>| conditions.iter().all(|one| one.is_range());
+fn combinations(mut operands: Vec<Vec<Conjunction>>) -> Vec<Conjunction> {
+    let lacks_key = |conditions: &Conjunction| conditions.iter().all(KeyCondition::is_range);
     operands.sort_by_cached_key(|operand| operand.iter().any(lacks_key));
-    let mut all: Vec<Conjunction<'_>> = vec![Vec::new()];
+    let mut all: Vec<Conjunction> = vec![Vec::new()];
     for operand in operands {
         let limit = COMBINATIONS_MAX.max(all.len()).max(operand.len());
         if all.len().saturating_mul(operand.len()) > limit {
@@ -169,7 +125,7 @@ fn combinations(mut operands: Vec<Vec<Conjunction<'_>>>) -> Vec<Conjunction<'_>>
         all = pairs
             .map(|(first, second)| {
                 let mut both = [&first[..], second].concat();
-                both.sort_by_key(|condition| condition.is_range());
+                both.sort_by_key(KeyCondition::is_range);
                 both.truncate(KeyCondition::PER_SELECTOR_MAX);
                 both
             })

@@ -61,8 +61,11 @@ impl<S: Schema> EventBatch<S> {
         &'a self,
         query: &'a Query<O>,
     ) -> impl Iterator<Item = ResultChange<'a, O>> {
-        let changes = self.iter().filter_map(Event::of::<O>);
-        changes.filter_map(move |change| ResultChange::of::<S>(&change, &query.plan))
+        let (changes, mut condition) = (self.iter().filter_map(Event::of::<O>), None);
+        changes.filter_map(move |change| {
+            let condition = condition.get_or_insert_with(|| query.condition(O::table()));
+            ResultChange::of(&change, O::table(), condition)
+        })
     }
 
     /// Returns the batch of a single transaction.

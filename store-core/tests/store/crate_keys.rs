@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -11,7 +12,7 @@ use ipnet::IpNet;
 use jiff::tz::{Offset, TimeZone};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
-use store_core::{Expires as _, Meta, Object, Table};
+use store_core::{Expires as _, Meta, Object, Read as _, Store, Table, schema};
 use time::{OffsetDateTime, UtcOffset};
 
 use crate::keys::{bytes, check, form};
@@ -150,5 +151,49 @@ fn an_object_is_found_as_expired_exactly_from_its_time_of_expiry() {
         let counts =
             [now - Duration::from_nanos(1), now].map(|now| table.count(Lease::expired(now)));
         assert_eq!(counts, [earlier, earlier + 1]);
+    }
+}
+
+schema! { struct Leases { Lease } }
+
+/// Grouping backwards panicked, because the group of a leap second is not its stored key.
+#[test]
+fn a_leap_second_is_grouped_with_the_next_second_in_both_directions() {
+    let store = Store::<Leases>::new(proposer::Loopback::new()).unwrap();
+    let times = [
+        (59, 5),
+        (59, 1_000_000_000),
+        (59, 1_500_000_000),
+        (60, 0),
+        (60, 1),
+    ];
+    for (len, (seconds, nanos)) in (0..).zip(times) {
+        let network = IpNet::new([10, 0, 0, 0].into(), len).unwrap();
+        let (meta, until) = (Meta::default(), DateTime::from_timestamp(seconds, nanos));
+        store
+            .update(|tx| {
+                tx.create(Lease {
+                    network,
+                    meta,
+                    until,
+                })
+            })
+            .unwrap();
+    }
+    let (view, [early, next, late]) = (
+        store.view(),
+        [(59, 5, 0), (60, 0, 0), (60, 1, 0)].map(system_time),
+    );
+    for (range, expected) in [
+        (
+            (Unbounded, Unbounded),
+            vec![(early, 1), (next, 3), (late, 1)],
+        ),
+        ((Unbounded, Excluded(&next)), vec![(early, 1), (next, 2)]),
+        ((Included(&next), Unbounded), vec![(next, 1), (late, 1)]),
+    ] {
+        let groups = || view.groups(&Lease::BY_EXPIRY, range);
+        assert_eq!(groups().collect::<Vec<_>>(), expected);
+        assert!(groups().rev().eq(expected.into_iter().rev()), "{range:?}");
     }
 }

@@ -1,6 +1,7 @@
 //! An *and* returns the same in any case, and costs what its most selective operand costs. These tests count the work instead of timing it.
 
 mod bounds_and_lists;
+mod checks;
 mod grouping;
 mod owned_rows;
 

@@ -261,7 +261,7 @@ const OF_TENANT: [(OfTenant, usize); 11] = [
     (|name| Task::BY_TENANT_AND_DUE.with(name).all(), 1_000),
     (
         |name| Task::BY_TENANT.prefix(&name).filter(|task| task.due == 0),
-        1_000,
+        1_100,
     ),
     (
         |name| Task::BY_TENANT.prefix(&name).and(Task::BY_DUE.eq(&0)),

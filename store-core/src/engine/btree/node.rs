@@ -254,7 +254,7 @@ impl<'a> Node<'a> {
     }
 
     /// Finds where a key belongs.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline)]
     pub(super) fn search(self, key: &[u8]) -> SearchResult {
         let none = |at| SearchResult {
             at,

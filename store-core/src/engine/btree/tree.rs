@@ -161,7 +161,8 @@ impl Tree {
         candidates.swap_remove(one.expect("the keys of a stored object do not change"))
     }
 
-    #[inline]
+    // A debug build inlines nothing, but would compile this again for each program.
+    #[cfg_attr(not(debug_assertions), inline)]
     fn leaf_of(&self, key: &[u8]) -> Option<&Page> {
         let mut page: &Page = self.root()?;
         while !is_leaf(page) {

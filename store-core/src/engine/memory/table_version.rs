@@ -34,6 +34,11 @@ impl Tree {
         }
     }
 
+    /// Returns this many empty trees.
+    pub(super) fn list(len: usize) -> Vec<Self> {
+        (0..len).map(|_| Self::new()).collect()
+    }
+
     #[inline]
     pub(in crate::engine) const fn root(&self) -> Option<&PageBox> {
         self.root.as_ref()
@@ -46,15 +51,18 @@ impl<O> TableVersion<O> {
     /// # Safety
     /// The result must become the content of the new version with this stamp.
     pub(super) unsafe fn share(&self, stamp: Stamp, mut trees: Vec<Tree>) -> Self {
-        trees.extend(self.trees.iter().map(|tree| Tree {
-            // SAFETY: the caller guarantees it.
-            root: tree.root.as_ref().map(|root| unsafe { root.share() }),
-            owner: Owner {
-                stamp,
-                ..tree.owner
-            },
-            ..*tree
-        }));
+        trees.reserve(self.trees.len());
+        for tree in &self.trees {
+            trees.push(Tree {
+                // SAFETY: the caller guarantees it.
+                root: tree.root.as_ref().map(|root| unsafe { root.share() }),
+                owner: Owner {
+                    stamp,
+                    ..tree.owner
+                },
+                ..*tree
+            });
+        }
         // SAFETY: the caller guarantees it.
         let slots = unsafe { self.slots.share(stamp) };
         Self { slots, trees }

@@ -131,7 +131,7 @@ impl<O> VersionHandle<O> {
             stamp,
             content: TableVersion {
                 slots: Slots::default(),
-                trees: (0..trees).map(|_| Tree::new()).collect(),
+                trees: Tree::list(trees),
             },
         }
     }

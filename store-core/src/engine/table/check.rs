@@ -1,6 +1,7 @@
 //! Checks the invariants of a table by reading all of it.
 
 use crate::engine::btree::check::check_tree;
+use crate::engine::table_view::{Share, TableView};
 use crate::object::Object;
 use crate::object::key_set::KeySet;
 
@@ -11,57 +12,63 @@ use super::Table;
 /// # Panics
 /// If an invariant does not hold. The message names it.
 pub(super) fn check_table<O: Object>(table: &Table<O>) {
-    let name = O::TABLE;
-    let mut expected = vec![0; table.def().indexes().len()];
+    let (name, def) = (O::TABLE, table.def());
+    check_trees(name, &table.view(), &def.names(), &|slot, keys| {
+        let object = table.row(slot);
+        let is_valid = def.fill_keys(object, keys).is_ok();
+        assert!(is_valid, "{name}: a stored object has valid keys");
+        let is_found = table.slot_of(object.key()) == Some(slot);
+        assert!(is_found, "{name}: no hint leads to another slot");
+    });
+}
+
+/// `fill_keys` computes the keys of the object in a slot.
+fn check_trees(
+    name: &str,
+    table: &TableView<'_>,
+    indexes: &[&str],
+    fill_keys: &dyn Fn(u32, &mut KeySet),
+) {
+    let mut expected = vec![0; indexes.len()];
     let (mut rows, mut repeats) = (0, expected.clone());
     let mut keys = KeySet::default();
-    table.for_each_row(&mut |slot, object| {
-        rows += 1;
-        assert!(
-            table.def().fill_keys(object, &mut keys).is_ok(),
-            "{name}: a stored object has valid keys"
-        );
-        assert_eq!(
-            table.slot(keys.primary()),
-            Some(slot),
-            "{name}: the primary key leads to the slot of its object"
-        );
-        assert_eq!(
-            table.slot_of(object.key()),
-            Some(slot),
-            "{name}: no hint leads to another slot"
-        );
-        for (index, key) in keys.iter() {
-            let full = table.full_keys(Some(index));
-            let found = table.tree(Some(index)).get(key, 0, &full);
+    table.for_each_batch(Share::ALL, &mut |slots| {
+        for &slot in slots {
+            rows += 1;
+            fill_keys(slot, &mut keys);
             assert_eq!(
-                found,
+                table.slot(None, keys.primary()),
                 Some(slot),
-                "{name}: every key of an object is in index {}",
-                table.def().indexes()[index].name
+                "{name}: the primary key leads to the slot of its object"
             );
-            expected[index] += 1;
+            for (index, key) in keys.iter() {
+                assert_eq!(
+                    table.slot(Some(index), key),
+                    Some(slot),
+                    "{name}: every key of an object is in index {}",
+                    indexes[index]
+                );
+                expected[index] += 1;
+            }
+            keys.repeats().for_each(|index| repeats[index] += 1);
         }
-        keys.repeats().for_each(|index| repeats[index] += 1);
     });
     assert_eq!(
         rows,
-        table.len(),
+        table.tree(None).len,
         "{name}: the table length is the number of objects"
     );
     check_tree(table.tree(None), &table.full_keys(None));
-    for (index, expected) in expected.into_iter().enumerate() {
-        let index_name = table.def().indexes()[index].name;
+    for (index, index_name) in indexes.iter().enumerate() {
+        let tree = table.tree(Some(index));
         assert_eq!(
-            table.tree(Some(index)).len,
-            expected,
+            tree.len, expected[index],
             "{name}: index {index_name} has no entry without an object"
         );
         assert_eq!(
-            table.tree(Some(index)).repeats,
-            repeats[index],
+            tree.repeats, repeats[index],
             "{name}: index {index_name} counts the further keys of its objects"
         );
-        check_tree(table.tree(Some(index)), &table.full_keys(Some(index)));
+        check_tree(tree, &table.full_keys(Some(index)));
     }
 }

@@ -1,12 +1,15 @@
 //! The definition of a table: its indexes.
 
+use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
 use crate::object::Object;
+use crate::object::candidate::Catalog;
 use crate::object::index::{IndexDef, Indexes};
 use crate::object::key::KEY_BYTES_MAX;
 use crate::object::key_set::KeySet;
+use crate::object::query::typed;
 use crate::object::reference::{Reference, References};
 
 use super::refusal::Refusal;
@@ -41,11 +44,15 @@ impl<O: Object> TableDef<O> {
 
     /// Checks that the names of the indexes are unique, and that each reference has its index.
     pub(crate) fn check(&self) -> Result<(), String> {
+        check_names(O::TABLE, &self.names(), &References::<O>::declared())
+    }
+
+    pub(super) fn names(&self) -> Vec<&'static str> {
         let mut names = Vec::new();
         for index in &self.indexes {
             names.push(index.name);
         }
-        check_names(O::TABLE, &names, &References::<O>::declared())
+        names
     }
 
     /// Replaces the content of a set with the keys of an object. On error, the set still contains all of them.
@@ -119,11 +126,16 @@ impl<O: Object> TableDef<O> {
         &self.indexes
     }
 
-    /// Returns the position of the index with this name.
-    ///
-    /// # Panics
-    /// If the table has no such index: the query uses an index that `Object::indexes` does not list.
-    pub(crate) fn position(&self, name: &'static str) -> usize {
+    /// Returns the position of the index with this name, if it exists.
+    pub(crate) fn find(&self, name: &str) -> Option<usize> {
+        self.indexes
+            .iter()
+            .position(|index| std::ptr::eq(index.name, name) || index.name == name)
+    }
+}
+
+impl<O: Object> Catalog for TableDef<O> {
+    fn position(&self, name: &'static str) -> usize {
         self.find(name).unwrap_or_else(|| {
             panic!(
                 "table {} has no index {name}; list it in Object::indexes, or add it with add_index",
@@ -132,11 +144,15 @@ impl<O: Object> TableDef<O> {
         })
     }
 
-    /// Returns the position of the index with this name, if it exists.
-    pub(crate) fn find(&self, name: &str) -> Option<usize> {
-        self.indexes
-            .iter()
-            .position(|index| std::ptr::eq(index.name, name) || index.name == name)
+    fn is_unique(&self, index: usize) -> bool {
+        self.indexes[index].unique
+    }
+
+    fn add_keys(&self, index: Option<usize>, object: &dyn Any, keys: &mut KeySet) {
+        match index {
+            None => keys.push(typed::<O>(object).key()),
+            Some(index) => self.indexes[index].add_keys(typed(object), keys),
+        }
     }
 }
 

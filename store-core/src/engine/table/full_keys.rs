@@ -3,6 +3,7 @@
 use crate::engine::btree::node::HEAD;
 use crate::engine::btree::tree::{Addition, FullKeys};
 use crate::engine::memory::{PageWriter, Slots, Tree};
+use crate::engine::table_view::PRIMARY_PREFIX_MIN;
 use crate::object::Object;
 use crate::object::index::IndexDef;
 use crate::object::key::KeyBuf;
@@ -58,10 +59,8 @@ impl<O: Object> FullKeys for ObjectKeys<'_, O> {
     }
 }
 
-/// Minimum number of bytes of a primary key that a leaf stores. A search for a number then need not read the object. Whole IDs would
-/// triple the size of the tree, and a `get` in a large table has its hint.
-pub(super) const PRIMARY_PREFIX_MIN: usize = 9;
-/// The same in an index in which the object has many keys. IDs of up to 61 characters fit, including their terminator.
+/// Minimum number of bytes of a primary key that a leaf stores, in an index in which the object has many keys. IDs of up to 61 characters
+/// fit, including their terminator.
 const SUFFIX_MIN: usize = 64;
 
 /// An object with more keys than this in one index has *many*. To recompute one of its keys is to recompute them all, so doing that for

@@ -484,8 +484,8 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "an update whose old object is unknown matches every query",
         file: "store-core/src/watch/mod.rs",
-        original: "new } => Match::by_key(&plan, new.key()),",
-        replacement: "new } => if BUG { Match::Yes } else { Match::by_key(&plan, new.key()) },",
+        original: "old: None, .. } => Match::by_key(&condition, new),",
+        replacement: "old: None, .. } => if BUG { Match::Yes } else { Match::by_key(&condition, new) },",
     },
     Edit {
         what: "a commit does not find the watches of a key that an object has lost",

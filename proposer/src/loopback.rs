@@ -12,8 +12,8 @@ use crate::calling_thread::CallingThread;
 use crate::sync::lock;
 use crate::tail::Tail;
 use crate::{
-    AbortReason, Applied, Change, HistoryError, LogPosition, Payload, Proposal, Proposer, Rejected,
-    Replica, StartError, Term, Version,
+    AbortReason, Applied, Change, HistoryError, LogPosition, Payload, Proposal, ProposalId,
+    Proposer, Rejected, Replica, StartError, Term, Version,
 };
 
 /// Number of committed transactions to keep: as many as SwarmKit logs between two saved states.
@@ -196,21 +196,13 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
         let call = self.caller.call();
         let applied = catch_unwind(AssertUnwindSafe(|| replica.apply(proposal)));
         drop(call);
-        let failed = match &applied {
-            Ok(Applied::Accepted) => {
-                if self.is_stopped.load(Ordering::Relaxed) {
-                    Self::end(role, AbortReason::Stopped);
-                }
-                return Ok(());
+        if let Ok(Applied::Accepted) = applied {
+            if self.is_stopped.load(Ordering::Relaxed) {
+                Self::end(role, AbortReason::Stopped);
             }
-            Ok(Applied::Skipped) => format!("the replica skipped transaction {id}"),
-            Ok(Applied::Diverged(what)) => {
-                format!("the replica refused transaction {id}: {what}")
-            }
-            // The replica may or may not have applied it, so the log cannot continue.
-            Err(_) => format!("the replica panicked on transaction {id}"),
-        };
-        let (replica, reason) = (Arc::clone(replica), AbortReason::Failed(failed));
+            return Ok(());
+        }
+        let (replica, reason) = (Arc::clone(replica), failure(id, applied.as_ref().ok()));
         Self::end(role, reason.clone());
         replica.end(reason);
         applied.map_or_else(|panic| resume_unwind(panic), |_| Ok(()))
@@ -238,6 +230,16 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
             Self::end(role, AbortReason::Stopped);
         }
     }
+}
+
+/// Says why the log ends after a transaction that the replica has not accepted. `None` stands for a panic.
+fn failure(id: ProposalId, applied: Option<&Applied>) -> AbortReason {
+    AbortReason::Failed(match applied {
+        Some(Applied::Diverged(what)) => format!("the replica refused transaction {id}: {what}"),
+        Some(_) => format!("the replica skipped transaction {id}"),
+        // The replica may or may not have applied it, so the log cannot continue.
+        None => format!("the replica panicked on transaction {id}"),
+    })
 }
 
 impl<T: Clone> fmt::Debug for Loopback<T> {

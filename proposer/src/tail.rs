@@ -165,11 +165,12 @@ impl<T: Clone> Tail<T> {
             usize::try_from(version.get() - oldest.get())
                 .expect("a place in memory because the version is in the tail")
         };
-        Ok(self
-            .changes
-            .range(index(after)..index(through))
-            .map(|(change, _)| change.clone())
-            .collect())
+        let places = index(after)..index(through);
+        let mut changes = Vec::with_capacity(places.len());
+        for place in places {
+            changes.push(self.changes[place].0.clone());
+        }
+        Ok(changes)
     }
 }
 

@@ -53,6 +53,7 @@ pub fn precompile(bytes: &mut Vec<u8>) -> Result<usize, Box<dyn Error>> {
     let (store, sample) = (Store::<Samples>::new(Loopback::new())?, Sample::default());
     messagepack::encode_checked(&sample.0, bytes)?;
     messagepack::measure(&sample.0)?;
+    messagepack::content_hash(&sample.0);
     let mut events = store.watch(Watch::query(BY_KEY.eq("")));
     store.update(|tx| tx.create(sample.clone()))?;
     events.recv()?;

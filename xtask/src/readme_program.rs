@@ -12,7 +12,7 @@ use crate::markdown;
 use crate::workspace::{self, Metadata, root};
 
 /// The count with Rust 1.95. Lower it after each saving, together with the figure in `docs/benchmarks.md`.
-const LINES: usize = 140_900;
+const LINES: usize = 109_800;
 
 /// Prints the count.
 ///

@@ -175,7 +175,7 @@ impl<S: Schema> WriteTx<'_, S> {
         let targets = links.targets::<S, O>(object);
         let mut plans = std::mem::take(&mut self.tables.plans);
         let is_refused = |object| self.check::<O>(&Checked::Delete(object)).is_err();
-        plans.retain(|plan| {
+        retain(&mut plans, &|plan| {
             let position = plan.position(&id);
             if position.is_none() && targets.iter().all(|(id, _)| plan.position(id).is_none()) {
                 return self.tables.row_of(&plan.target).is_some();
@@ -194,4 +194,9 @@ impl<S: Schema> WriteTx<'_, S> {
         });
         self.tables.plans = plans;
     }
+}
+
+/// `Vec::retain` is large, so this function has no type parameter.
+fn retain(plans: &mut Vec<DeletionPlan>, keep: &dyn Fn(&DeletionPlan) -> bool) {
+    plans.retain(keep);
 }

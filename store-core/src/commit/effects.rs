@@ -132,8 +132,9 @@ impl<'a, S: Schema> AfterStep<'a, S> {
 
     fn wake_watchers(&mut self) {
         if !self.deliveries.is_empty() {
-            for delivery in self.deliveries.drain(..) {
-                catch(|| drop(delivery));
+            self.deliveries.reverse();
+            while !self.deliveries.is_empty() {
+                catch(|| drop(self.deliveries.pop()));
             }
         }
     }

@@ -52,9 +52,13 @@ impl StateSize {
             }
             sum
         };
+        self.begin_with(committed.objects(), &of_share);
+    }
+
+    fn begin_with(&self, objects: u64, of_share: &(dyn Fn(Share) -> Growth + Sync)) {
         self.0.get_or_init(|| {
             let totals = Totals::default();
-            totals.add(sum_of_shares(committed.objects(), &of_share));
+            totals.add(sum_of_shares(objects, of_share));
             totals
         });
     }

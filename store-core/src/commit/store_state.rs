@@ -34,7 +34,7 @@ use crate::commit::packed::Packer;
 use crate::commit::pipeline::Pipeline;
 use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
-use crate::commit::unread::{Note, Unread, retain_unread};
+use crate::commit::unread::{BuffersOf, Note, Unread, retain_unread};
 use crate::commit::writer_lock::WriterLock;
 use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
@@ -171,7 +171,7 @@ impl<S: Schema> StoreState<S> {
     }
 
     /// Runs a single step of the pipeline, with all its effects.
-    fn run(&self, decide: impl FnOnce(&mut Pipeline<S>, &mut Effects<S>)) {
+    fn run(&self, decide: &dyn Fn(&mut Pipeline<S>, &mut Effects<S>)) {
         let mut after = self.after_step();
         self.step(&lock(&self.committing), &mut after, decide);
     }
@@ -210,8 +210,8 @@ impl<S: Schema> StoreState<S> {
             });
         }
         if let Some((bytes_max, note)) = unread_bytes_max.zip(note) {
-            let defer = |wakeups| after.deliveries.push(wakeups);
-            lock(&self.unread).note(note, &self.watchers, bytes_max, defer);
+            let buffers = &mut BuffersOf(&self.watchers, &mut after.deliveries);
+            lock(&self.unread).note(note, buffers, bytes_max);
         }
     }
 
@@ -233,9 +233,8 @@ impl<S: Schema> StoreState<S> {
     pub(crate) fn unread_bytes(&self) -> usize {
         let (mut notes, lent) = lock(&self.unread).copy();
         let mut after = self.after_step();
-        after
-            .deliveries
-            .push(retain_unread(&mut notes, &self.watchers));
+        let buffers = &mut BuffersOf(&self.watchers, &mut after.deliveries);
+        retain_unread(&mut notes, buffers);
         lent + notes.iter().map(|(_, bytes)| bytes).sum::<usize>()
     }
 

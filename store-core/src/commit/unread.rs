@@ -11,6 +11,7 @@ use std::ops::RangeInclusive;
 use watch_queue::{DeferredWakeups, Position, Queue, Topics};
 
 use crate::commit::loan::Loans;
+use crate::commit::retired::SmallList;
 
 /// The default limit: three times that of the transactions in flight. They may commit in a burst, and an update counts two objects.
 pub(crate) const UNREAD_BYTES_MAX: usize = 96 << 20;
@@ -48,22 +49,41 @@ impl Size {
     }
 }
 
+/// The buffers of the watchers, whatever their events are.
+pub(crate) trait Buffers {
+    /// Like [`Queue::visit_sheddable`].
+    fn visit(&mut self, visit: &mut dyn FnMut(Position));
+
+    /// Like [`Queue::shed_through`].
+    fn shed_through(&mut self, position: Position);
+}
+
+/// The buffers of a queue, and a list for what must be dropped after all locks are released.
+pub(crate) struct BuffersOf<'a, E: Topics>(
+    pub(crate) &'a Queue<E>,
+    pub(crate) &'a mut SmallList<DeferredWakeups<E>>,
+);
+
+impl<E: Topics> Buffers for BuffersOf<'_, E> {
+    fn visit(&mut self, visit: &mut dyn FnMut(Position)) {
+        self.1.push(self.0.visit_sheddable(visit));
+    }
+
+    fn shed_through(&mut self, position: Position) {
+        self.1.push(self.0.shed_through(position));
+    }
+}
+
 impl Unread {
-    /// Notes a delivered commit, and ends the watches that exceed the limit. Drop what `defer` gets after releasing all locks.
-    pub(crate) fn note<E: Topics>(
-        &mut self,
-        note: Note,
-        watchers: &Queue<E>,
-        bytes_max: usize,
-        mut defer: impl FnMut(DeferredWakeups<E>),
-    ) {
+    /// Notes a delivered commit, and ends the watches that exceed the limit.
+    pub(crate) fn note(&mut self, note: Note, watchers: &mut dyn Buffers, bytes_max: usize) {
         let bytes_max = bytes_max.saturating_sub(self.loans.bytes());
         self.size.add(note.1);
         self.notes.push(note);
         if !self.size.exceeds(bytes_max) && self.notes.len() < self.confirmed + NOTES_MAX {
             return;
         }
-        defer(retain_unread(&mut self.notes, watchers));
+        retain_unread(&mut self.notes, watchers);
         self.recount();
         // An eighth stays free, so that the next look is not due at once.
         let mut size = Size::default();
@@ -72,7 +92,7 @@ impl Unread {
             size.exceeds(bytes_max - bytes_max / 8)
         });
         if let Some(too_old) = too_old {
-            defer(watchers.shed_through(*self.notes[too_old].0.end()));
+            watchers.shed_through(*self.notes[too_old].0.end());
             self.notes.drain(..=too_old);
             self.recount();
         }
@@ -92,12 +112,9 @@ impl Unread {
 }
 
 /// Looks into the buffers, and removes the notes of the commits that none of them has.
-pub(crate) fn retain_unread<E: Topics>(
-    notes: &mut Vec<Note>,
-    watchers: &Queue<E>,
-) -> DeferredWakeups<E> {
+pub(crate) fn retain_unread(notes: &mut Vec<Note>, watchers: &mut dyn Buffers) {
     let mut is_unread = vec![false; notes.len()];
-    let deferred = watchers.visit_sheddable(|unread| {
+    watchers.visit(&mut |unread| {
         let found = notes.partition_point(|(at, _)| *at.end() < unread);
         if let Some((at, _)) = notes.get(found) {
             is_unread[found] |= at.contains(&unread);
@@ -105,5 +122,4 @@ pub(crate) fn retain_unread<E: Topics>(
     });
     let mut is_unread = is_unread.into_iter();
     notes.retain(|_| is_unread.next() == Some(true));
-    deferred
 }

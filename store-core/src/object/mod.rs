@@ -233,25 +233,28 @@ pub trait TypeVisitor {
 
 /// Lends an empty buffer, whose memory the thread uses again.
 pub(crate) fn with_buffer<T>(work: impl FnOnce(&mut Vec<u8>) -> T) -> T {
-    let mut buffer = take_buffer();
-    let result = work(&mut buffer);
-    keep_buffer(buffer);
-    result
+    work(&mut LentBuffer::take().0)
 }
 
-#[inline]
-fn take_buffer() -> Vec<u8> {
-    // A thread that ends has no buffers any more, but the destructors of its other variables may still write.
-    let kept = BUFFERS.try_with(|buffers| buffers.borrow_mut().pop());
-    let mut buffer = kept.ok().flatten().unwrap_or_default();
-    buffer.clear();
-    buffer
+/// Goes back to its thread when it is dropped.
+struct LentBuffer(Vec<u8>);
+
+impl LentBuffer {
+    fn take() -> Self {
+        // A thread that ends has no buffers any more, but the destructors of its other variables may still write.
+        let kept = BUFFERS.try_with(|buffers| buffers.borrow_mut().pop());
+        let mut buffer = kept.ok().flatten().unwrap_or_default();
+        buffer.clear();
+        Self(buffer)
+    }
 }
 
-#[inline]
-fn keep_buffer(buffer: Vec<u8>) {
-    if buffer.capacity() <= BUFFER_BYTES_MAX {
-        let _ = BUFFERS.try_with(|buffers| buffers.borrow_mut().push(buffer));
+impl Drop for LentBuffer {
+    fn drop(&mut self) {
+        if self.0.capacity() <= BUFFER_BYTES_MAX {
+            let buffer = std::mem::take(&mut self.0);
+            let _ = BUFFERS.try_with(|buffers| buffers.borrow_mut().push(buffer));
+        }
     }
 }
 

@@ -70,10 +70,11 @@ pub fn decoding<R>(work: impl FnOnce() -> R) -> R {
 /// Runs one of the store's own serializers.
 #[inline]
 pub(super) fn storing<R>(work: impl FnOnce() -> R) -> R {
-    match current() {
-        Purpose::Foreign | Purpose::Decoding => with(Purpose::Storing, work),
-        kept => with(kept, work),
-    }
+    let purpose = match current() {
+        Purpose::Foreign | Purpose::Decoding => Purpose::Storing,
+        kept => kept,
+    };
+    with(purpose, work)
 }
 
 /// Runs an encoder, in which each stowed value is as this release would stow it. Returns whether that has changed one.

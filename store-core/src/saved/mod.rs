@@ -144,6 +144,11 @@ fn originals_to_save<S: Schema>(tables: &Tables<S>) -> Originals {
 /// Appends the record of an object to a frame. Returns false if the section has none for this object.
 type WriteRecord<'a, S> = &'a dyn Fn(&<S as Schema>::Any, &mut Vec<u8>) -> Result<bool, RuleError>;
 
+/// Like [`WriteRecord`], for one object of any schema.
+type WriteOne<'a> = &'a dyn Fn(&mut Vec<u8>) -> Result<bool, RuleError>;
+
+type AddOne<'a> = &'a mut dyn FnMut(WriteOne<'_>);
+
 /// Writes frames of records, and their end. `report` gets the number of records so far, and the bytes since its last call.
 fn write_section<S: Schema>(
     snapshot: &Snapshot<S>,
@@ -151,10 +156,21 @@ fn write_section<S: Schema>(
     report: &mut dyn FnMut(u64, usize),
     write_record: WriteRecord<'_, S>,
 ) -> io::Result<()> {
+    write_erased_section(out, report, &|add| {
+        snapshot.for_each(|object| add(&|frame| write_record(&object, frame)));
+    })
+}
+
+/// Does the work of [`write_section`], without a type parameter.
+fn write_erased_section(
+    out: &mut dyn Write,
+    report: &mut dyn FnMut(u64, usize),
+    for_each_object: &dyn Fn(AddOne<'_>),
+) -> io::Result<()> {
     let mut frame = Vec::with_capacity(FRAME_BYTES + FRAME_BYTES / 4);
     let mut records = 0_u64;
-    let mut add = |object: &S::Any| {
-        let is_written = write_record(object, &mut frame);
+    let mut add = |write_record: WriteOne<'_>| {
+        let is_written = write_record(&mut frame);
         records += u64::from(
             is_written.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?,
         );
@@ -166,9 +182,9 @@ fn write_section<S: Schema>(
         io::Result::Ok(())
     };
     let mut result = Ok(());
-    snapshot.for_each(|object| {
+    for_each_object(&mut |object| {
         if result.is_ok() {
-            result = add(&object);
+            result = add(object);
         }
     });
     result?;

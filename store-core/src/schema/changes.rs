@@ -216,9 +216,10 @@ impl<S: Schema> Payload for Changes<S> {
         let shorten = |event: &Event<S>| match event {
             Event::Deleted(old) => {
                 let kind = kind_of::<S>(old);
-                let tombstone = (kind.tombstone)(old).filter(|short| (kind.has_key_of)(old, short));
-                let short = tombstone.map(Event::Deleted);
-                short.filter(read_back::is_decodable)
+                let short = Event::Deleted((kind.tombstone)(old)?);
+                let is_valid =
+                    (kind.has_key_of)(old, short.object()) && read_back::is_decodable(&short);
+                is_valid.then_some(short)
             }
             Event::Created(_) | Event::Updated { .. } => None,
         };
@@ -276,6 +277,11 @@ impl<S: Schema> Payload for Changes<S> {
 
 /// Returns the size of the largest deletion, which does not count towards the log's limit.
 pub(crate) fn exempt_len<S: Schema>(changes: &[Event<S>]) -> usize {
-    let deletions = changes.iter().filter(|it| matches!(it, Event::Deleted(_)));
-    deletions.map(S::encoded_change_len).max().unwrap_or(0)
+    let mut largest = 0;
+    for change in changes {
+        if let Event::Deleted(_) = change {
+            largest = largest.max(S::encoded_change_len(change));
+        }
+    }
+    largest
 }

@@ -197,6 +197,13 @@ impl<'a> Record<'a> {
     }
 
     pub(crate) fn read<S: Schema>(bytes: &mut &'a [u8]) -> Result<Self, DecodeError> {
+        Self::read_with(bytes, numbered_table::<S>)
+    }
+
+    fn read_with(
+        bytes: &mut &'a [u8],
+        numbered_table: fn(u8) -> Result<&'static str, DecodeError>,
+    ) -> Result<Self, DecodeError> {
         let cut = "a record is cut off";
         let (table, format, is_repeated) = match *bytes.first().ok_or(cut)? {
             NAMED => {
@@ -210,7 +217,7 @@ impl<'a> Record<'a> {
             }
             number @ 0..0x80 => {
                 bytes.split_off_first();
-                (numbered_table::<S>(number)?, 1, false)
+                (numbered_table(number)?, 1, false)
             }
             other => {
                 return Err(
@@ -242,15 +249,18 @@ impl<'a> Record<'a> {
 
     /// Returns `None` for a retired table.
     pub(crate) fn kind<S: Schema>(&self) -> Result<Option<&'static KindDef<S>>, DecodeError> {
-        let table = self.table;
-        if is_retired::<S>(table) {
+        if is_retired::<S>(self.table) {
             return Ok(None);
         }
-        let kind = ordinal_of::<S>(table).map(|ordinal| &S::kinds()[ordinal]);
-        let kind = kind.ok_or_else(|| {
-            format!("it holds objects of table `{table}`, which is not in this program's schema: list its kind, add it to `Schema::RETIRED_TABLES` to drop its objects, or use the program that wrote it")
-        })?;
-        Ok(Some(kind))
+        match ordinal_of::<S>(self.table) {
+            Some(ordinal) => Ok(Some(&S::kinds()[ordinal])),
+            None => Err(self.unknown_table()),
+        }
+    }
+
+    fn unknown_table(&self) -> DecodeError {
+        let table = self.table;
+        format!("it holds objects of table `{table}`, which is not in this program's schema: list its kind, add it to `Schema::RETIRED_TABLES` to drop its objects, or use the program that wrote it").into()
     }
 
     /// Returns `None` for an object of a retired table.

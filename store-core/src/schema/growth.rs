@@ -32,14 +32,22 @@ impl Growth {
 
     /// Returns the size of the objects that changes add.
     pub(crate) fn added<S: Schema>(changes: &[Event<S>]) -> Self {
-        let added = changes.iter().filter_map(Event::added);
-        added.cloned().map(Self::of::<S>).sum()
+        Self::of_all(changes, Event::added)
     }
 
     /// Returns the size of the objects that changes remove. Updates must have their old objects.
     pub(crate) fn removed<S: Schema>(changes: &[Event<S>]) -> Self {
-        let removed = changes.iter().filter_map(Event::removed);
-        removed.cloned().map(Self::of::<S>).sum()
+        Self::of_all(changes, Event::removed)
+    }
+
+    fn of_all<S: Schema>(changes: &[Event<S>], object: fn(&Event<S>) -> Option<&S::Any>) -> Self {
+        let mut sum = Self::default();
+        for change in changes {
+            if let Some(object) = object(change) {
+                sum = sum + Self::of::<S>(object.clone());
+            }
+        }
+        sum
     }
 }
 

@@ -11,12 +11,24 @@ use crate::object::{Object, key_text};
 ///
 /// An update has no such check. It shares only the creation time with the old object, and `update_created_at` may change that.
 pub(super) fn check_deleted<O: Object>(logged: &O, stored: &O) -> Result<(), String> {
-    let versions @ [expected, found] = [logged, stored].map(|object| object.meta().version);
-    // A conversion, or an encoding that is written by hand, may drop the version.
-    if expected == found || !O::IS_DERIVED || versions.contains(&Version::ZERO) {
+    if !O::IS_DERIVED {
         return Ok(());
     }
-    let (table, key) = (O::TABLE, key_text(logged.key()));
+    let versions = [logged.meta().version, stored.meta().version];
+    check_versions(O::TABLE, &|| key_text(logged.key()), versions)
+}
+
+fn check_versions(
+    table: &str,
+    key: &dyn Fn() -> String,
+    versions: [Version; 2],
+) -> Result<(), String> {
+    let [expected, found] = versions;
+    // A conversion, or an encoding that is written by hand, may drop the version.
+    if expected == found || versions.contains(&Version::ZERO) {
+        return Ok(());
+    }
+    let key = key();
     let what = format!(
         "the log deletes version {expected} of {table} {key}, but that key has version {found}"
     );

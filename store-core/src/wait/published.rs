@@ -71,15 +71,18 @@ struct Padded<T>(T);
 
 impl<T> Published<T> {
     pub(crate) fn new(value: Arc<T>) -> Self {
-        let empty = || Stripe {
-            generation: None,
-            handle: Handle::new(None),
-        };
+        let mut stripes = Vec::with_capacity(STRIPES);
+        for _ in 0..STRIPES {
+            stripes.push(Padded(Mutex::new(Stripe {
+                generation: None,
+                handle: Handle::new(None),
+            })));
+        }
         Self {
             generation: AtomicU64::new(0),
             slots: [RwLock::new(Some((0, value))), RwLock::new(None)],
             filled: AtomicU64::new(0),
-            stripes: (0..STRIPES).map(|_| Padded(Mutex::new(empty()))).collect(),
+            stripes: stripes.into(),
         }
     }
 

@@ -36,19 +36,19 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn settle(&self, outcome: Outcome) {
-        self.run(|pipeline, effects| pipeline.settle(&outcome, effects));
+        self.run(&|pipeline, effects| pipeline.settle(&outcome, effects));
     }
 
     fn lead(&self, term: Term) {
-        self.run(|pipeline, effects| pipeline.lead(term, effects));
+        self.run(&|pipeline, effects| pipeline.lead(term, effects));
     }
 
     fn follow(&self, leader: Option<Peer>) {
-        self.run(|pipeline, effects| pipeline.follow(leader, effects));
+        self.run(&|pipeline, effects| pipeline.follow(leader.clone(), effects));
     }
 
     fn end(&self, reason: AbortReason) {
-        self.run(|pipeline, effects| pipeline.end(reason, effects));
+        self.run(&|pipeline, effects| pipeline.end(reason.clone(), effects));
     }
 
     fn log_position(&self) -> LogPosition {

@@ -50,8 +50,8 @@ impl<S: Schema> AppliedRun<S> {
     /// Applies the changes of a proposal. Call it without locks: changing a table may drop old objects, which runs user code.
     ///
     /// # Errors
-    /// If a table rejects a change. The tables may then contain a part of the proposal, so the run must not be committed. During a
-    /// recovery, a conflict relaxes the table's unique indexes instead.
+    /// If a table rejects a change. The tables then have the same objects as before. During a recovery, a conflict relaxes the table's
+    /// unique indexes instead.
     pub(crate) fn add(
         &mut self,
         mut proposal: Proposal<Changes<S>>,
@@ -59,17 +59,14 @@ impl<S: Schema> AppliedRun<S> {
     ) -> Result<(), String> {
         let tables = &mut self.tables;
         tables.plans.clear();
-        for change in proposal.payload.events_mut() {
-            let kind = kind_of::<S>(change.object());
-            (kind.apply)(tables, change).or_else(|error| {
-                // A deletion cannot conflict.
-                if recovering && !matches!(change, Event::Deleted(_)) && (kind.relax_unique)(tables)
-                {
-                    (kind.apply)(tables, change)
-                } else {
-                    Err(error)
+        let changes = proposal.payload.events_mut();
+        for at in 0..changes.len() {
+            if let Err(what) = apply(tables, &mut changes[at], recovering) {
+                for change in changes[..at].iter().rev() {
+                    undo(tables, change);
                 }
-            })?;
+                return Err(what);
+            }
         }
         for (place, change) in proposal.payload.iter().enumerate() {
             tables.track_original(change, proposal.payload.original(place));
@@ -88,4 +85,32 @@ impl<S: Schema> AppliedRun<S> {
     pub(crate) fn into_proposals(self) -> impl Iterator<Item = Proposal<Changes<S>>> {
         self.transactions.into_iter()
     }
+}
+
+fn apply<S: Schema>(
+    tables: &mut Tables<S>,
+    change: &mut Event<S>,
+    recovering: bool,
+) -> Result<(), String> {
+    let kind = kind_of::<S>(change.object());
+    let result = (kind.apply)(tables, change);
+    // A deletion cannot conflict.
+    let may_conflict = recovering && !matches!(change, Event::Deleted(_));
+    if result.is_err() && may_conflict && (kind.relax_unique)(tables) {
+        return (kind.apply)(tables, change);
+    }
+    result
+}
+
+/// Takes back the change that was applied last.
+fn undo<S: Schema>(tables: &mut Tables<S>, change: &Event<S>) {
+    let mut inverse = match change.clone() {
+        Event::Created(object) => Event::Deleted(object),
+        Event::Deleted(object) => Event::Created(object),
+        Event::Updated { old, .. } => Event::Updated {
+            old: None,
+            new: old.expect("an old object because the change was applied"),
+        },
+    };
+    apply(tables, &mut inverse, false).expect("a table accepts what it has just had");
 }

@@ -425,7 +425,7 @@ impl<S: Schema> Pipeline<S> {
             return Some(run);
         }
         let mut forgotten = SmallList::new();
-        self.has_state = true;
+        self.has_state |= !run.transactions.is_empty();
         // First, because the run may contain some of the transactions in flight.
         self.drop_in_flight(effects);
         self.history.fit(&run.tables);
@@ -493,7 +493,7 @@ impl<S: Schema> Pipeline<S> {
         if !self.in_flight.is_empty() {
             self.incarnation = self.incarnation.next();
         }
-        for transaction in self.in_flight.drain(..) {
+        while let Some(transaction) = self.in_flight.pop_front() {
             self.unsettled.push(transaction.retire(effects));
         }
         (self.bytes, self.growth) = (0, 0);
@@ -520,7 +520,8 @@ impl<S: Schema> Pipeline<S> {
         let mut dropped = take_affected(&mut self.unsettled, from);
         let mut in_flight = self.in_flight.iter();
         if let Some(first) = in_flight.position(|transaction| affects(from, transaction.id)) {
-            for transaction in self.in_flight.drain(first..) {
+            let mut affected = self.in_flight.split_off(first);
+            while let Some(transaction) = affected.pop_front() {
                 self.bytes -= transaction.bytes;
                 self.growth -= transaction.growth_in_quota();
                 dropped.push(transaction.retire(effects).1);
@@ -574,6 +575,14 @@ impl<S: Schema> Pipeline<S> {
         let root = Arc::new(Root { position, tables });
         self.publish(root, SmallList::new(), effects);
         self.supersede(effects);
+    }
+
+    /// Frees the base of a run, so that the run need not copy what it changes. Nobody may read the committed state until the run is committed.
+    pub(crate) fn give_up_base(&mut self, run: &mut AppliedRun<S>, effects: &mut Effects<S>) {
+        if Arc::ptr_eq(&run.base, &self.committed) {
+            self.alter_tables(Tables::none(), effects);
+            run.base = Arc::clone(&self.committed);
+        }
     }
 
     pub(crate) fn lead(&mut self, term: Term, effects: &mut Effects<S>) {

@@ -10,7 +10,7 @@ use proposer::{DecodeError, Version};
 use crate::engine::read_ahead::{self, Part, Stage};
 use crate::engine::{Share, Table, TableDef};
 use crate::object::caught::caught;
-use crate::object::error::{CreateError, RuleError, Unreadable};
+use crate::object::error::{CreateError, DeleteError, RuleError, Unreadable};
 use crate::object::index::IndexDef;
 use crate::object::key::KeyBuf;
 use crate::object::key_set::with_key_sets;
@@ -335,11 +335,14 @@ fn apply<S: Schema, O: Kind<S>>(
         }
         Event::Deleted(any) => {
             let logged = typed::<S, O>(any);
-            let stored = table
-                .delete(logged.key())
-                .map_err(|error| unapplied(&error.into(), None))?;
-            check_deleted(&**logged, &stored)?;
-            Some(mem::replace(any, O::wrap(stored)))
+            let Some(slot) = table.slot_of(logged.key()) else {
+                return Err(unapplied(
+                    &DeleteError::not_found::<O>(logged.key()).into(),
+                    None,
+                ));
+            };
+            check_deleted(&**logged, table.row(slot))?;
+            Some(mem::replace(any, O::wrap(table.remove_from(slot))))
         }
     };
     catch(|| drop(given));
@@ -351,14 +354,19 @@ fn fill_table<S: Schema, O: Kind<S>>(
     objects: &[S::Any],
 ) -> Result<SharedTable, String> {
     let table = Table::fill(def, objects.len(), &|at| typed::<S, O>(&objects[at]));
-    table.map(share).map_err(|error| {
-        let is_unnamed = matches!(error, CreateError::KeyTooLong { .. });
-        let refused = objects
-            .iter()
-            .map(typed::<S, O>)
-            .find(|object| is_unnamed && O::table().has_overlong_key(object));
-        unapplied(&error.into(), refused.map(|object| key_text(object.key())))
-    })
+    let error = match table {
+        Ok(table) => return Ok(share(table)),
+        Err(error) => error,
+    };
+    if matches!(error, CreateError::KeyTooLong { .. }) {
+        for object in objects {
+            let object = typed::<S, O>(object);
+            if O::table().has_overlong_key(object) {
+                return Err(unapplied(&error.into(), Some(key_text(object.key()))));
+            }
+        }
+    }
+    Err(unapplied(&error.into(), None))
 }
 
 /// Makes the relaxed indexes of the table unique again.
@@ -432,7 +440,9 @@ fn difference<S: Schema, O: Kind<S>>(
                 updated.push(Event::Updated { old, new });
             }
             _ => {
-                events.extend(old.map(any).map(Event::Deleted));
+                if let Some(old) = old {
+                    events.push(Event::Deleted(any(old)));
+                }
                 created.push(Event::Created(any(new)));
             }
         }

@@ -1,11 +1,13 @@
 //! A store that has replayed a log is like the store that wrote it.
 
 use std::sync::Arc;
-use std::{iter, slice};
+use std::{iter, thread};
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Applied, Journal, JournalOptions, Payload as _, Proposal, Proposer as _, Version};
-use store_core::{Changes, Position, Read as _, Store, Watch, WriteError, WriteTx};
+use proposer::{
+    Applied, Journal, JournalOptions, Payload as _, Proposal, Proposer as _, Replica, Version,
+};
+use store_core::{Changes, Event, Position, Query, Read as _, Store, Watch, WriteError, WriteTx};
 
 use crate::support::manual::Manual;
 use crate::support::*;
@@ -120,47 +122,127 @@ fn a_start_has_the_state_and_the_history_of_the_writer() {
     });
 }
 
+/// Proposals with their encoded payloads.
+type Encoded = Vec<Proposal<Vec<u8>>>;
+
+fn encoded(proposals: &[Proposal<Changes<Runner>>]) -> Encoded {
+    let encode = |&Proposal {
+                      id,
+                      epoch,
+                      ref payload,
+                  }: &Proposal<Changes<Runner>>| {
+        let mut bytes = Vec::new();
+        payload.encode(&mut bytes);
+        Proposal {
+            id,
+            epoch,
+            payload: bytes,
+        }
+    };
+    proposals.iter().map(encode).collect()
+}
+
+fn replay(replica: &dyn Replica<Changes<Runner>>, encoded: &[Proposal<Vec<u8>>]) -> usize {
+    let borrowed = encoded.iter().map(
+        |&Proposal {
+             id,
+             epoch,
+             ref payload,
+         }| Proposal {
+            id,
+            epoch,
+            payload: &payload[..],
+        },
+    );
+    replica.replay(&borrowed.collect::<Vec<_>>())
+}
+
+/// Returns a store with 80 transactions in flight, and its log.
+fn writer(random: &mut Random) -> (Store<Runner>, Manual<Changes<Runner>>) {
+    let log = Manual::new();
+    let store = Store::with_options(log.clone(), options()).unwrap();
+    for _ in 0..80 {
+        drop(store.submit(|tx| change(tx, random, 9)));
+    }
+    (store, log)
+}
+
+/// A store that opens changes its tables in place, so it has to take back the beginning of the bad transaction.
 #[test]
 fn a_replay_leaves_the_first_bad_transaction_to_the_log() {
     for_each_seed(REPLAY, 10, |seed| {
         let random = &mut Random::new(seed);
-        let logs = [(); 2].map(|()| Manual::<Changes<Runner>>::new());
-        let [writer, reader] = logs
-            .clone()
-            .map(|log| Store::with_options(log, options()).unwrap());
-        for _ in 0..80 {
-            drop(writer.submit(|tx| change(tx, random, 9)));
-        }
-        let (mut proposals, bad) = (logs[0].proposals(), random.below(80));
-        logs[0].commit(bad);
+        let (writer, log) = writer(random);
+        let (mut proposals, bad) = (log.proposals(), random.below(80));
+        log.commit(bad);
         // Creating a job twice fails after a part of the transaction.
-        let twice = store_core::Event::Created(AnyObject::Job(Arc::new(job("twice"))));
-        proposals[bad].payload = vec![twice; 2].into();
-        let mut payloads = vec![Vec::new(); proposals.len()];
-        for (proposal, bytes) in proposals.iter().zip(&mut payloads) {
-            proposal.payload.encode(bytes);
-        }
-        if random.one_in(2) {
-            payloads[bad].pop();
-        }
-        let encoded =
-            proposals
+        let mut changes = proposals[bad].payload.to_vec();
+        if let Some(job) = writer.view().find(Query::<Job>::all()).last()
+            && changes
                 .iter()
-                .zip(&payloads)
-                .map(|(&Proposal { id, epoch, .. }, bytes)| Proposal {
-                    id,
-                    epoch,
-                    payload: &bytes[..],
-                });
-        let (replica, encoded) = (logs[1].replica(), encoded.collect::<Vec<_>>());
-        assert_eq!(replica.replay(&encoded), bad);
-        assert_eq!(replica.replay(slice::from_ref(&encoded[bad])), 0);
+                .all(|it| it.of::<Job>().unwrap().object().id != job.id)
+        {
+            changes.push(Event::Deleted(AnyObject::Job(Arc::clone(job))));
+        }
+        changes.extend(vec![
+            Event::Created(AnyObject::Job(Arc::new(job("twice"))));
+            2
+        ]);
+        proposals[bad].payload = changes.into();
+        let mut encoded = encoded(&proposals);
+        if random.one_in(4) {
+            encoded[bad].payload.pop();
+        }
+        let work = move |replica: &dyn Replica<_>| {
+            assert_eq!(replay(replica, &encoded), bad);
+            assert_eq!(replay(replica, &encoded[bad..=bad]), 0);
+        };
+        let (of_reader, is_opening) = (Manual::new(), seed % 3 > 0);
+        if is_opening {
+            of_reader.on_start(work.clone());
+        }
+        let reader = Store::with_options(of_reader.clone(), options()).unwrap();
+        if !is_opening {
+            work(&*of_reader.replica());
+        }
+        let applied = of_reader.replica().apply(proposals.remove(bad));
+        assert!(matches!(applied, Applied::Diverged(_)), "{applied:?}");
+        reader.check_invariants();
         assert_eq!(reader.view().digest(), writer.view().digest());
-        assert!(matches!(
-            replica.apply(proposals.remove(bad)),
-            Applied::Diverged(_)
-        ));
     });
+}
+
+#[test]
+fn a_log_saves_whole_states_while_it_replays() {
+    let (writer, log) = writer(&mut Random::new(0));
+    let (encoded, mut states) = (encoded(&log.proposals()), Vec::new());
+    for _ in 0..=encoded.len() {
+        let mut state = Vec::new();
+        log.replica().save(&mut state).unwrap();
+        states.push(state);
+        log.commit(log.taken().len().min(1));
+    }
+    let of_reader = Manual::new();
+    of_reader.on_start(move |replica| {
+        thread::scope(|scope| {
+            let replaying = scope.spawn(|| {
+                encoded
+                    .chunks(3)
+                    .map(|it| replay(replica, it))
+                    .sum::<usize>()
+            });
+            while !replaying.is_finished() {
+                let mut state = Vec::new();
+                let version = replica.save(&mut state).unwrap().version.get();
+                assert!(
+                    state == states[usize::try_from(version).unwrap()],
+                    "version {version}"
+                );
+            }
+        });
+    });
+    let reader = Store::with_options(of_reader, options()).unwrap();
+    assert_eq!(reader.view().digest(), writer.view().digest());
 }
 
 /// The writer counts each transaction, and the other store counts its state on several threads.

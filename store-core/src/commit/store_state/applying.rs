@@ -1,7 +1,6 @@
 //! Applies committed proposals: this replica's own by publishing their state, and all others by repeating their changes.
 
-use std::iter::Peekable;
-use std::ops::Add;
+use std::iter::{Fuse, Peekable};
 use std::sync::Arc;
 
 use proposer::{Applied, Proposal};
@@ -12,9 +11,11 @@ use crate::commit::effects::AfterStep;
 use crate::commit::pipeline::Decision;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
+use crate::schema::growth::Growth;
 use crate::view::snapshot::Root;
 use crate::wait::panics::catch;
-use crate::wait::sync::lock;
+use crate::wait::sync::atomic::Ordering;
+use crate::wait::sync::{MutexGuard, lock};
 
 /// Waiters are notified once per this many commits, because that is cheaper. A commit is a transaction, or a run of them. Committing
 /// 64 single transactions of this replica takes less time than the flush before.
@@ -23,11 +24,21 @@ const NOTIFY_EVERY: usize = 64;
 /// Committed proposals, in order.
 pub(super) type Group<'a, S> = dyn Iterator<Item = Proposal<Changes<S>>> + 'a;
 
+/// Where a group comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    /// An iterator of the log, which may wait or call the replica.
+    Log,
+    /// A list that a start has decoded.
+    Replay,
+}
+
 impl<S: Schema> StoreState<S> {
     /// Applies proposals until one is not accepted. Leaves the last notifications in `after`.
     pub(super) fn apply_all<'a>(
         &'a self,
         group: &mut Group<'_, S>,
+        source: Source,
         after: &mut AfterStep<'a, S>,
     ) -> Applied {
         let mut group = group.fuse().peekable();
@@ -49,7 +60,7 @@ impl<S: Schema> StoreState<S> {
                 }
                 Decision::ApplyTo(_) if joined > 0 => break,
                 Decision::Skipped => Applied::Skipped,
-                Decision::ApplyTo(base) => self.apply_run(base, &mut group, after),
+                Decision::ApplyTo(base) => self.apply_run(base, &mut group, source, after),
             };
             // Wake watchers now. Otherwise, applying the next transaction could wait for a reader that has not been woken yet.
             after.run_all_but_tickets();
@@ -73,32 +84,35 @@ impl<S: Schema> StoreState<S> {
     fn apply_run<'a>(
         &'a self,
         base: Arc<Root<S>>,
-        group: &mut Peekable<impl Iterator<Item = Proposal<Changes<S>>>>,
+        group: &mut Peekable<Fuse<&mut Group<'_, S>>>,
+        source: Source,
         after: &mut AfterStep<'a, S>,
     ) -> Applied {
         let recovering = self.is_recovering();
-        let mut run = AppliedRun::on(base);
-        while !run.is_full()
+        let (mut run, mut result) = (AppliedRun::on(base), Applied::Accepted);
+        let serial = match source {
+            Source::Log => None,
+            Source::Replay => self.lend_tables(&mut run, after),
+        };
+        while result == Applied::Accepted
+            && !run.is_full()
             && let Some(next) = group.next_if(|next| run.is_continued_by(next))
         {
             if !next.payload.are_checked {
                 self.unchecked.arrive(next.id.version);
             }
             if let Err(what) = run.add(next, recovering) {
-                // The tables may hold a part of the refused proposal, so apply the earlier proposals again.
-                return match self.apply_all(&mut run.into_proposals(), after) {
-                    Applied::Accepted => Applied::Diverged(what),
-                    other => other,
-                };
+                result = Applied::Diverged(what);
             }
         }
-        let is_large = run.transactions.iter().any(|next| next.payload.are_large());
-        let serial = lock(&self.committing);
-        let growth = run
-            .transactions
-            .iter_mut()
-            .filter_map(|next| self.size.measure(&mut next.payload))
-            .reduce(Add::add);
+        let serial = serial.unwrap_or_else(|| lock(&self.committing));
+        let (mut is_large, mut growth) = (false, None::<Growth>);
+        for Proposal { payload, .. } in &mut run.transactions {
+            is_large |= payload.are_large();
+            if let Some(more) = self.size.measure(payload) {
+                growth = Some(growth.unwrap_or_default() + more);
+            }
+        }
         let outdated = self.step(&serial, after, |pipeline, effects| {
             let outdated = pipeline.commit_run(run, effects);
             self.size.count(growth.filter(|_| outdated.is_none()));
@@ -107,13 +121,33 @@ impl<S: Schema> StoreState<S> {
         drop(serial);
         if let Some(run) = outdated {
             // An index was added or removed meanwhile.
-            return self.apply_all(&mut run.into_proposals(), after);
-        }
-        if is_large {
+            let again = self.apply_all(&mut run.into_proposals(), source, after);
+            if again != Applied::Accepted {
+                return again;
+            }
+        } else if is_large {
             // Later transactions would free the replaced objects only a few at a time.
             after.run_all_but_tickets();
             catch(|| self.collect());
         }
-        Applied::Accepted
+        result
+    }
+
+    /// Lets a run change the tables in place, if the store is opening. Until the run is committed under the returned lock, the committed
+    /// state then has no tables. Only the log can read such a store, and [`StoreState::whole_snapshot`] waits for that lock.
+    fn lend_tables<'a>(
+        &'a self,
+        run: &mut AppliedRun<S>,
+        after: &mut AfterStep<'a, S>,
+    ) -> Option<MutexGuard<'a, ()>> {
+        let serial = lock(&self.committing);
+        if !self.is_opening.load(Ordering::Relaxed) {
+            return None;
+        }
+        self.step(&serial, after, |pipeline, effects| {
+            pipeline.give_up_base(run, effects);
+        });
+        after.run_all_but_tickets();
+        Some(serial)
     }
 }

@@ -1,11 +1,11 @@
 //! Recovers a state: from a saved state, from a backup, or by replaying the log.
 
-use std::iter;
 use std::sync::Arc;
 
-use proposer::{Applied, FirstState, LogPosition, Proposal, Replica as _, RestoreError, Term};
+use proposer::{Applied, FirstState, LogPosition, Proposal, RestoreError, Term};
 
 use super::StoreState;
+use super::applying::Source;
 use crate::commit::encoded;
 use crate::saved;
 use crate::saved::loaded::Keep;
@@ -26,6 +26,13 @@ impl<S: Schema> StoreState<S> {
         self.is_opening.load(Ordering::Relaxed) || self.is_catching_up.load(Ordering::Relaxed)
     }
 
+    /// Returns the committed state to a thread of the log, which may ask while a replay has the tables.
+    pub(super) fn whole_snapshot(&self) -> Snapshot<S> {
+        let is_opening = self.is_opening.load(Ordering::Acquire);
+        let _serial = is_opening.then(|| lock(&self.committing));
+        self.snapshot()
+    }
+
     /// Records that the log has started.
     pub(crate) fn end_opening(&self) -> Result<(), String> {
         self.end_phase(&self.is_opening)
@@ -35,7 +42,7 @@ impl<S: Schema> StoreState<S> {
     pub(super) fn end_phase(&self, phase: &AtomicBool) -> Result<(), String> {
         let mut after = self.after_step();
         let serial = lock(&self.committing);
-        if !phase.swap(false, Ordering::Relaxed) || self.is_recovering() {
+        if !phase.swap(false, Ordering::Release) || self.is_recovering() {
             return Ok(());
         }
         let mut tables = self.committed.load_shared().tables.clone();
@@ -49,6 +56,8 @@ impl<S: Schema> StoreState<S> {
 
     /// Does the work of [`Replica::replay`](proposer::Replica::replay).
     pub(super) fn replay_encoded(&self, encoded: &[Proposal<&[u8]>]) -> usize {
+        // A table that has an older version cannot be changed in place.
+        catch(|| self.collect());
         let take_evicted = || {
             self.pipeline()
                 .history
@@ -57,17 +66,18 @@ impl<S: Schema> StoreState<S> {
                 .unwrap_or_default()
         };
         encoded::decode::<S>(encoded, take_evicted, |decoded| {
-            let (mut decoded, mut prefetched) = (decoded.into_iter(), 0);
-            let mut group = iter::from_fn(|| {
-                if prefetched == 0 {
-                    prefetched = decoded.len().min(encoded::READ_AHEAD);
-                    let tables = &self.committed.load_shared().tables;
-                    encoded::read_ahead(tables, &decoded.as_slice()[..prefetched]);
+            let mut decoded = decoded.into_iter();
+            while let len @ 1.. = decoded.len().min(encoded::READ_AHEAD) {
+                let next = &decoded.as_slice()[..len];
+                encoded::read_ahead(&self.committed.load_shared().tables, next);
+                let group = &mut decoded.by_ref().take(len);
+                if self.apply_all(group, Source::Replay, &mut self.after_step())
+                    != Applied::Accepted
+                {
+                    return false;
                 }
-                prefetched = prefetched.checked_sub(1)?;
-                decoded.next()
-            });
-            self.apply_group(&mut group) == Applied::Accepted
+            }
+            true
         });
         let evicted = self.pipeline().history.evicted.take();
         catch(|| drop(evicted));

@@ -8,7 +8,7 @@ use proposer::{
 };
 
 use super::StoreState;
-use super::applying::Group;
+use super::applying::{Group, Source};
 use crate::saved;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
@@ -20,7 +20,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn apply_group(&self, group: &mut Group<'_, S>) -> Applied {
-        self.apply_all(group, &mut self.after_step())
+        self.apply_all(group, Source::Log, &mut self.after_step())
     }
 
     fn replay(&self, encoded: &[Proposal<&[u8]>]) -> usize {
@@ -56,7 +56,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn save(&self, out: &mut dyn std::io::Write) -> std::io::Result<LogPosition> {
-        saved::save(&self.snapshot(), &self.unchecked, out, &mut |_| {})
+        saved::save(&self.whole_snapshot(), &self.unchecked, out, &mut |_| {})
     }
 
     fn state_bytes(&self) -> Option<u64> {

@@ -18,7 +18,10 @@ struct Inner<T> {
     taken: Mutex<Vec<Proposal<T>>>,
     refuse: Mutex<Option<AbortReason>>,
     joins: AtomicBool,
+    on_start: Mutex<Option<OnStart<T>>>,
 }
+
+type OnStart<T> = Box<dyn FnOnce(&dyn Replica<T>) + Send>;
 
 impl<T> Clone for Manual<T> {
     fn clone(&self) -> Self {
@@ -35,10 +38,16 @@ impl<T: Clone + Send + Sync + 'static> Manual<T> {
             taken: Mutex::new(Vec::new()),
             refuse: Mutex::new(None),
             joins: AtomicBool::new(false),
+            on_start: Mutex::new(None),
         };
         Self {
             inner: Arc::new(inner),
         }
+    }
+
+    /// Sets what the log does in its start, before it leads.
+    pub fn on_start(&self, work: impl FnOnce(&dyn Replica<T>) + Send + 'static) {
+        *self.inner.on_start.lock().unwrap() = Some(Box::new(work));
     }
 
     pub fn replica(&self) -> Arc<dyn Replica<T>> {
@@ -111,6 +120,9 @@ impl<T: Clone + Send + Sync + 'static> Manual<T> {
 
 impl<T: Clone + Send + Sync + 'static> Proposer<T> for Manual<T> {
     fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+        if let Some(work) = self.inner.on_start.lock().unwrap().take() {
+            work(&*replica);
+        }
         replica.lead(Term::new(1));
         *self.inner.replica.lock().unwrap() = Some(replica);
         Ok(())

@@ -442,8 +442,8 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "transactions after an aborted one are not aborted",
         file: "store-core/src/commit/pipeline.rs",
-        original: "self.in_flight.drain(first..)",
-        replacement: "self.in_flight.drain(first..if BUG { first + 1 } else { self.in_flight.len() })",
+        original: "self.in_flight.split_off(first);",
+        replacement: "self.in_flight.split_off(first); if BUG { self.in_flight.append(&mut affected.split_off(1)); }",
     },
     Edit {
         what: "watchers are notified before the state is published",

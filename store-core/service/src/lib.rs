@@ -96,6 +96,10 @@ mod comparison;
 mod expiry;
 mod reconciler;
 
+#[cfg(all(debug_assertions, not(test)))]
+#[doc(hidden)]
+pub mod precompiled;
+
 pub use clock::TestClock;
 pub use command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, REPLY_BYTES_MAX, TypedCommand};
 pub use command_stats::CommandStats;

@@ -3,6 +3,8 @@
 //! serde reads untagged and internally tagged enums and flattened fields from a buffer of its own. Objects within those are not found.
 //! Neither are objects with `#[serde(from)]` or `try_from`, which serde decodes as another type.
 
+use std::any::TypeId;
+
 use rmp_serde::decode::Error;
 use rmpv::Value;
 use serde::Deserializer;
@@ -17,6 +19,9 @@ use crate::message::{split_mark, write};
 /// Gets the table and the bytes of each object that is decoded. Returns the bytes to decode instead.
 type Convert<'a, S> = &'a dyn Fn(&KindDef<S>, Vec<u8>) -> Result<Vec<u8>, DecodeError>;
 
+/// Returns the converted bytes of a value, if the wanted type is that of a table.
+type ConvertObject<'a> = &'a dyn Fn(TypeId, &Value) -> Option<Result<Vec<u8>, DecodeError>>;
+
 /// Decodes a value, and passes each object in it through `convert`.
 pub(crate) fn converting<S: Schema, T: DeserializeOwned>(
     bytes: &[u8],
@@ -27,24 +32,29 @@ pub(crate) fn converting<S: Schema, T: DeserializeOwned>(
         let depth = 4 * rmpv::decode::MAX_DEPTH;
         let value = rmpv::decode::read_value_with_max_depth(&mut bytes, depth);
         let value = &value.map_err(|error| text(&error))?;
+        let object = &|wanted, value: &Value| {
+            let mut kinds = S::kinds().iter();
+            let kind = kinds.find(|kind| kind.derived_type() == Some(wanted))?;
+            Some(convert(kind, [mark, &write(value)].concat()))
+        };
         let whole = Part {
             value,
             mark,
-            convert,
+            object,
         };
         decoding(|| T::deserialize(whole)).map_err(|error| text(&error))
     })
 }
 
 /// A part of an encoded value. It opens lists, maps and variants itself to find the objects, and leaves all else to `rmp_serde`.
-struct Part<'a, S: Schema> {
+struct Part<'a> {
     value: &'a Value,
     /// The mark of the readable encoding, or nothing.
     mark: &'a [u8],
-    convert: Convert<'a, S>,
+    object: ConvertObject<'a>,
 }
 
-impl<'a, S: Schema> Part<'a, S> {
+impl<'a> Part<'a> {
     const fn child(&self, value: &'a Value) -> Self {
         Self { value, ..*self }
     }
@@ -61,7 +71,7 @@ impl<'a, S: Schema> Part<'a, S> {
     }
 }
 
-impl<S: Schema> IntoDeserializer<'_, Error> for Part<'_, S> {
+impl IntoDeserializer<'_, Error> for Part<'_> {
     type Deserializer = Self;
 
     fn into_deserializer(self) -> Self {
@@ -78,18 +88,14 @@ macro_rules! leaves {
     )+};
 }
 
-impl<'de, S: Schema> Deserializer<'de> for Part<'_, S> {
+impl<'de> Deserializer<'de> for Part<'_> {
     type Error = Error;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         // `TypeId::of` takes only types that are `'static`, which serde does not promise.
-        let wanted = Some(typeid::of::<V::Value>());
-        let kind = S::kinds().iter().find(|kind| kind.derived_type() == wanted);
-        let bytes = match (kind, self.value) {
-            (Some(kind), value) => {
-                let object = [self.mark, &write(value)].concat();
-                (self.convert)(kind, object).map_err(Error::custom)?
-            }
+        let object = (self.object)(typeid::of::<V::Value>(), self.value);
+        let bytes = match (object, self.value) {
+            (Some(converted), _) => converted.map_err(Error::custom)?,
             (None, Value::Array(items)) => {
                 let items = items.iter().map(|item| self.child(item));
                 return SeqDeserializer::new(items).deserialize_any(visitor);

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::sync::atomic::Ordering;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use proposer::{LogPosition, RequestError, backup};
 
 use crate::member::Member;
@@ -51,13 +51,18 @@ impl Init {
         })
     }
 
-    /// Connects to the other members. Describes the first one that cannot be reached.
-    pub(crate) async fn find_missing(&mut self, member: &Member) -> io::Result<Option<String>> {
-        let others = first_members(member)?.iter().skip(1);
-        let opened = join_all(self.links.iter_mut().map(Link::open)).await;
-        Ok(others.zip(opened).find_map(|((id, address), opened)| {
-            Some(format!("member {id} at {address} ({})", opened.err()?))
-        }))
+    /// Connects to the other members. Describes the first one that cannot be reached. The box keeps the future out of a user's crate.
+    pub(crate) fn find_missing<'a>(
+        &'a mut self,
+        member: &'a Member,
+    ) -> BoxFuture<'a, io::Result<Option<String>>> {
+        Box::pin(async {
+            let others = first_members(member)?.iter().skip(1);
+            let opened = join_all(self.links.iter_mut().map(Link::open)).await;
+            Ok(others.zip(opened).find_map(|((id, address), opened)| {
+                Some(format!("member {id} at {address} ({})", opened.err()?))
+            }))
+        })
     }
 
     /// Founds the cluster, if all members are still empty.

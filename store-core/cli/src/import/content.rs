@@ -125,7 +125,7 @@ impl<S: Schema> Content<S> {
     }
 }
 
-fn read_header<S: Schema>(text: &[u8], tables: &[Table<S>]) -> Result<Header> {
+fn parse_header(text: &[u8]) -> Result<Header> {
     let first: serde_json::Value = serde_json::from_slice(text).unwrap_or_default();
     let format = first["export"].as_u64().ok_or(
         "this is not the header of a complete export; export without `--table`, keep the first line first, and do not join the lines \
@@ -135,7 +135,11 @@ fn read_header<S: Schema>(text: &[u8], tables: &[Table<S>]) -> Result<Header> {
         let advice = "import it with the release that wrote it";
         return Err(format!("the export has format {format}; {advice}").into());
     }
-    let header: Header = serde_json::from_slice(text)?;
+    Ok(serde_json::from_slice(text)?)
+}
+
+fn read_header<S: Schema>(text: &[u8], tables: &[Table<S>]) -> Result<Header> {
+    let header = parse_header(text)?;
     for (name, listed) in header
         .tables
         .iter()

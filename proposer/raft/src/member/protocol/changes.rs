@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use futures_util::future::BoxFuture;
 use proposer::{MemberId, Peer, RequestError};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -50,8 +51,15 @@ impl From<Result<(), RequestError>> for Attempt {
     }
 }
 
-/// Lets whichever member leads carry out a change.
-pub(crate) async fn request(member: &Member, change: &MemberChange) -> Result<(), RequestError> {
+/// Lets whichever member leads carry out a change. The box keeps the future out of a user's crate, which would compile it again.
+pub(crate) fn request<'a>(
+    member: &'a Member,
+    change: &'a MemberChange,
+) -> BoxFuture<'a, Result<(), RequestError>> {
+    Box::pin(attempt_until_timeout(member, change))
+}
+
+async fn attempt_until_timeout(member: &Member, change: &MemberChange) -> Result<(), RequestError> {
     change.check()?;
     let options = &member.shared.options;
     let (mut links, mut first_failure) = (BTreeMap::new(), None);

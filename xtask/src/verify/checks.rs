@@ -104,6 +104,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         postgres()?,
         clients()?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
+        control_loops()?,
         cluster_events()?,
         operator()?,
         large_restore()?,
@@ -147,6 +148,24 @@ pub(super) fn stores() -> Result<Check> {
 pub(super) fn updates(filter: &str) -> Result<Check> {
     let command = tests(DEBUG, "--test loops", filter)?;
     Ok(Check::new("updates", Unit::Seed, 2, [command]))
+}
+
+/// Returns the simulations that `cargo test` runs only briefly. The row `updates` has time for too few of their seeds.
+fn control_loops() -> Result<Check> {
+    let seeds = [
+        ("clocks", "20"),
+        ("evenness", "60"),
+        ("harmless", "40"),
+        ("healthy", "6"),
+        ("sizes", "10"),
+        ("stories", "8"),
+    ];
+    let mut commands = Vec::new();
+    for (module, seeds) in seeds {
+        let command = tests(DEBUG, "--test loops", &format!("{SIMULATION}{module}::"))?;
+        commands.push(command.env("SIMULATION_SEEDS", seeds));
+    }
+    Ok(Check::new("control loops", Unit::Once, 0, commands))
 }
 
 /// Optimizing this one crate makes a seed three times as fast. The other packages only select features, as in `STORE_CORE`.

@@ -22,7 +22,7 @@ const RESTARTS_MAX: usize = 2;
 #[test]
 fn no_pause_and_no_clock_replaces_a_healthy_task() {
     let command = "cargo test --workspace --test loops simulation::clocks";
-    for_each_seed(command, 20, |seed| run(&mut Random::new(seed)));
+    for_each_seed(command, 5, |seed| run(&mut Random::new(seed)));
 }
 
 /// Regression: the jump ended the restart delay, and a task that failed right after it had outlived the monitor period.

@@ -22,7 +22,7 @@ struct Machine {
 #[test]
 fn a_service_is_as_even_as_its_nodes_allow() {
     let command = "cargo test --workspace --test loops simulation";
-    for_each_seed(command, 60, |seed| run(&mut Random::new(seed)));
+    for_each_seed(command, 15, |seed| run(&mut Random::new(seed)));
 }
 
 fn run(random: &mut Random) {

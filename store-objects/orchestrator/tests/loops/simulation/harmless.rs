@@ -17,7 +17,7 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 #[test]
 fn harmless_changes_stop_no_task() {
     let command = "cargo test --workspace --test loops simulation";
-    for_each_seed(command, 40, |seed| run(&mut Random::new(seed)));
+    for_each_seed(command, 10, |seed| run(&mut Random::new(seed)));
 }
 
 fn run(random: &mut Random) {

@@ -252,7 +252,7 @@ impl<'s> World<'s> {
 
 #[test]
 fn a_node_event_never_fails_a_healthy_release() {
-    for_each_seed("cargo test --workspace --test loops healthy", 6, |seed| {
+    for_each_seed("cargo test --workspace --test loops healthy", 2, |seed| {
         let mut random = Random::new(seed);
         let stories = std::iter::repeat_with(|| Story::new(&mut random));
         let healthy = stories

@@ -13,7 +13,7 @@ use crate::support::*;
 
 const LIMIT: usize = 64 << 10;
 /// Default number of seeds: takes about a second.
-const SEEDS: u64 = 10;
+const SEEDS: u64 = 3;
 
 /// Sees every transaction.
 struct Log(Subscription<Orchestration>);

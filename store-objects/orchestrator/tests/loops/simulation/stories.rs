@@ -38,32 +38,32 @@ const JOINER_FAILS_FOR: Duration = Duration::from_secs(8);
 
 #[test]
 fn a_deployment_arrives_is_watched_can_be_rolled_back_and_ends() {
-    simulate(4, Story::new);
+    simulate(2, Story::new);
 }
 
 #[test]
 fn a_request_gives_a_slot_no_further_restart_attempts() {
-    simulate(4, Story::with_few_attempts);
+    simulate(2, Story::with_few_attempts);
 }
 
 #[test]
 fn what_happens_to_a_node_never_changes_the_spec() {
-    simulate(4, Story::with_nodes);
+    simulate(2, Story::with_nodes);
 }
 
 #[test]
 fn a_node_that_joins_fails_no_global_update() {
-    simulate(4, Story::with_join);
+    simulate(2, Story::with_join);
 }
 
 #[test]
 fn a_release_reaches_the_nodes_that_were_away() {
-    simulate(4, Story::with_absence);
+    simulate(2, Story::with_absence);
 }
 
 #[test]
 fn a_spec_that_a_program_writes_gets_an_update() {
-    simulate(8, Story::with_direct_write);
+    simulate(3, Story::with_direct_write);
 }
 
 #[test]

@@ -159,6 +159,7 @@ fn control_loops() -> Result<Check> {
         ("healthy", "6"),
         ("sizes", "10"),
         ("stories", "8"),
+        ("unjudged", "20"),
     ];
     let mut commands = Vec::new();
     for (module, seeds) in seeds {

@@ -33,7 +33,9 @@ const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 5] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
-        checks::updates("simulation::endings simulation::healthy simulation::stories")
+        checks::updates(
+            "simulation::endings simulation::healthy simulation::stories simulation::unjudged",
+        )
     }),
     (Simulation::Tests, TEST_BUGS, checks::single_tests),
     (Simulation::Postgres, fence::BUGS, checks::postgres_cases),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use store_core::{Query, Read as _};
+use store_objects::pairing::is_manager_process;
 use store_objects::wire::{Node, Task};
 use store_objects::{Id, task};
 
@@ -62,11 +63,11 @@ impl<'a> Successor<'a> {
         !self.request.conditions.iter().all(is_granted)
     }
 
-    /// Whether a node takes no tasks now, and could run this one if it were back and empty.
+    /// Whether a node takes no tasks now, and could run this one if it were back and empty. A manager's own node never takes any.
     pub(crate) fn suits_missing(&self, node: &Arc<Node>) -> bool {
         let host = Host::new(Arc::clone(node));
         let unmet = self.request.unmet(&host).map(|(_, condition)| condition);
-        unmet.eq([&Condition::Available])
+        unmet.eq([&Condition::Available]) && !is_manager_process(node)
     }
 
     /// Whether `count` such tasks fit on these nodes together.

@@ -15,6 +15,8 @@ use crate::tasks::{COMPLETE, PENDING, RUNNING, created, is_refused, is_wanted, o
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Progress {
     used: BTreeSet<SlotKey>,
+    /// Those of them whose failures count.
+    judged: BTreeSet<SlotKey>,
     /// The slots that have a [`Pace`] other than `Done`.
     unsettled: BTreeSet<SlotKey>,
     busy: BTreeSet<SlotKey>,
@@ -34,6 +36,17 @@ pub(super) struct Progress {
     unexcused: Ordered<SlotKey, SystemTime>,
 }
 
+/// What a slot is to an update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Part {
+    /// It takes its turn, and its failure counts.
+    Judged,
+    /// It only takes its turn, because no judged node takes tasks.
+    Paced,
+    /// It has no effect on the update. Its old task stays until the update has completed.
+    None,
+}
+
 /// Whether a slot holds up the update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pace {
@@ -49,6 +62,10 @@ pub(super) enum Pace {
 impl Progress {
     pub(super) fn used(&self) -> usize {
         self.used.len()
+    }
+
+    pub(super) fn judged(&self) -> usize {
+        self.judged.len()
     }
 
     pub(super) fn busy(&self) -> usize {
@@ -90,8 +107,8 @@ impl Progress {
     pub(super) fn note(
         &mut self,
         target: &Target<'_>,
-        key: &SlotKey,
-        slot: &Slot<'_>,
+        (key, slot): (&SlotKey, &Slot<'_>),
+        part: Part,
         pace: Pace,
         failures: [Option<String>; 2],
     ) {
@@ -113,10 +130,11 @@ impl Progress {
         for (set, is_member) in [
             (
                 &mut self.tried,
-                is_used && (has_spec || has_failed || has_node),
+                is_used && part != Part::None && (has_spec || has_failed || has_node),
             ),
             (&mut self.stranded, pace == Pace::Stranded),
             (&mut self.used, is_used),
+            (&mut self.judged, is_used && part == Part::Judged),
             (&mut self.lacking, is_lacking),
             (&mut self.unsettled, pace != Pace::Done),
             (&mut self.busy, matches!(pace, Pace::Busy | Pace::Stranded)),
@@ -127,7 +145,7 @@ impl Progress {
                 set.remove(key);
             }
         }
-        let is_outdated = matches!(slot.content, Content::Outdated);
+        let is_outdated = part != Part::None && matches!(slot.content, Content::Outdated);
         let turn = is_outdated.then(|| {
             (
                 slot.is_placed(target),

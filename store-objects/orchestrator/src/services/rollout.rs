@@ -20,7 +20,7 @@ use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, TaskState, UpdateStatus};
 use store_specs::{has_same_previous_release, is_same_task, rollback_obstacle};
 
-use super::progress::{Pace, Progress};
+use super::progress::{Pace, Part, Progress};
 use super::replicas::tasks_wanted;
 use super::slot::{Content, Slot};
 use super::slots::Slots;
@@ -51,9 +51,11 @@ pub(super) struct Rollout {
     unplaced: BTreeSet<SlotKey>,
     /// The slots in which the new spec had failed before a paused update was resumed. No other task stops until they are done.
     suspects: BTreeSet<SlotKey>,
-    /// The nodes that took tasks and had an old one when a global update began, or when this leader took it over. Only their failures
-    /// count: any other node would have got a task without the update, too.
+    /// The nodes that took tasks and had an old one when a global update began, or when this leader took it over. Any other node would have
+    /// got a task without the update, too. Only [`Rollout::part_of`] decides what follows from that.
     judged_nodes: BTreeSet<SlotKey>,
+    /// Whether none of them took tasks at the last check of all slots. As with Docker, the update then goes on with the other nodes.
+    lacks_judged_node: bool,
     pub(super) progress: Progress,
 }
 
@@ -130,11 +132,27 @@ impl Rollout {
         None
     }
 
+    /// Returns the part that a slot has in the update. The ratio of failures, the parallelism and every wait follow it.
+    fn part_of(&self, key: &SlotKey) -> Part {
+        match key {
+            SlotKey::Number(_) => Part::Judged,
+            SlotKey::Node(_) if self.judged_nodes.contains(key) => Part::Judged,
+            SlotKey::Node(_) if self.lacks_judged_node => Part::Paced,
+            SlotKey::Node(_) => Part::None,
+        }
+    }
+
+    /// Whether the slots get other parts, so that the next step needs them all.
+    pub(super) fn has_new_parts(&self, target: &Target<'_>) -> bool {
+        let mut judged = self.judged_nodes.iter();
+        self.lacks_judged_node == judged.any(|key| target.room(key) == Room::Open)
+    }
+
     /// Pauses the update or rolls it back, if too many of its slots have failed. Returns whether it does. A rollback that fails is paused.
     fn fail(&self, target: &Target<'_>, plan: &mut Plan) -> bool {
         let config = target.update_config();
         let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
-        let allowed = f64::from(config.max_failure_ratio) * count(self.progress.used());
+        let allowed = f64::from(config.max_failure_ratio) * count(self.progress.judged());
         let goes_on = config.failure_action == i32::from(FailureAction::Continue);
         let Some((_, task)) = self
             .progress
@@ -222,30 +240,40 @@ impl Rollout {
                 && target.room(key) == Room::Open
                 && target.task_before_update(&slot.tasks, started_at).is_some()
         });
-        Self {
+        let judged_nodes: BTreeSet<_> = judged.map(|(key, _)| key.clone()).collect();
+        let mut rollout = Self {
             status,
-            judged_nodes: judged.map(|(key, _)| key.clone()).collect(),
-            unplaced: select(&had_no_room),
+            lacks_judged_node: judged_nodes.is_empty(),
+            judged_nodes,
+            unplaced: BTreeSet::new(),
             suspects: select(&is_suspect),
             progress: Progress::default(),
-        }
+        };
+        let mut unplaced: BTreeSet<_> = select(&had_no_room);
+        unplaced.retain(|key| rollout.part_of(key) != Part::None);
+        rollout.unplaced = unplaced;
+        rollout
     }
 
     /// Notes the assessed slots in the progress. Replaces their outdated tasks that have no room.
     fn note_all(&mut self, slots: &mut Slots<'_>, plan: &mut Plan) {
         let target = slots.target;
         if slots.is_whole {
+            self.lacks_judged_node ^= self.has_new_parts(target);
             self.progress = Progress::default();
             self.suspects.retain(|key| slots.assessed.contains_key(key));
         }
         for (key, slot) in &mut slots.assessed {
-            if waits_outdated(target, slot) {
-                self.unplaced.insert(key.clone());
+            let is_unplaced = waits_outdated(target, slot);
+            if is_unplaced {
                 slot.replace(target, key);
-            } else if matches!(slot.content, Content::New) && slot.tasks.is_empty() {
-                self.unplaced.insert(key.clone());
             }
-            self.progress.note_wait(target, key, slot);
+            if self.part_of(key) != Part::None {
+                if is_unplaced || (matches!(slot.content, Content::New) && slot.tasks.is_empty()) {
+                    self.unplaced.insert(key.clone());
+                }
+                self.progress.note_wait(target, key, slot);
+            }
         }
         // As many slots may wait for room as did before the update. Any of them may get the room that an old task leaves.
         // But one replica always stays watched.
@@ -270,12 +298,18 @@ impl Rollout {
         slot: &mut Slot<'_>,
         plan: &mut Plan,
     ) -> Pace {
-        let content = slot.content;
+        let (content, part) = (slot.content, self.part_of(key));
         let verdict = match content {
             Content::Empty | Content::Outdated => None,
             _ => judge(target, self.status.1, &slot.tasks),
         };
         let pace = match (verdict.as_ref().map(|verdict| verdict.delay), content) {
+            // Only to note how long its task has run, which makes the release good.
+            (None, Content::Current(task)) if part == Part::None && observed(task) == RUNNING => {
+                watch(target, slot, task, plan);
+                Pace::Done
+            }
+            _ if part == Part::None => Pace::Done,
             (Some((since, left)), _)
                 if slot.waits_for(target, target.pauses.after(since, left)) =>
             {
@@ -301,9 +335,9 @@ impl Rollout {
         }
         let earlier = || earlier_failure(target, slot).filter(|_| verdict.is_none());
         let failures = [verdict.as_ref().and_then(Verdict::failure), earlier()];
-        let counts = matches!(key, SlotKey::Number(_)) || self.judged_nodes.contains(key);
-        let failures = failures.map(|failure| failure.filter(|_| counts));
-        self.progress.note(target, key, slot, pace, failures);
+        let failures = failures.map(|failure| failure.filter(|_| part == Part::Judged));
+        self.progress
+            .note(target, (key, slot), part, pace, failures);
         pace
     }
 }

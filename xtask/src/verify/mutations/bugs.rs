@@ -124,8 +124,26 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "a node that has joined fails a global update",
         file: "store-objects/orchestrator/src/services/rollout.rs",
-        original: "failure.filter(|_| counts)",
-        replacement: "failure.filter(|_| BUG || counts)",
+        original: "failure.filter(|_| part == Part::Judged)",
+        replacement: "failure.filter(|_| BUG || part == Part::Judged)",
+    },
+    Edit {
+        what: "a paused node saves a broken release from its rollback",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "count(self.progress.judged())",
+        replacement: "count(if BUG { self.progress.used() } else { self.progress.judged() })",
+    },
+    Edit {
+        what: "a node that returns holds up a global update",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "SlotKey::Node(_) => Part::None,",
+        replacement: "SlotKey::Node(_) => if BUG { Part::Paced } else { Part::None },",
+    },
+    Edit {
+        what: "an update waits for the node of a manager",
+        file: "store-objects/orchestrator/src/scheduler/room.rs",
+        original: "!is_manager_process(node)",
+        replacement: "(BUG || !is_manager_process(node))",
     },
     Edit {
         what: "a release becomes its own previous spec during its update",

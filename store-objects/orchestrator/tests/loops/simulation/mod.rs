@@ -20,6 +20,7 @@ mod scarcity;
 mod sizes;
 mod stories;
 mod summaries;
+mod unjudged;
 mod users;
 mod workers;
 

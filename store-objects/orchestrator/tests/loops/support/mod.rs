@@ -435,6 +435,17 @@ pub fn ready(id: &str) -> Node {
     }
 }
 
+/// Returns the node of a manager, which runs no tasks.
+pub fn manager_without_engine(id: &str) -> Node {
+    let mut node = ready(id);
+    set_availability(Availability::Drain)(&mut node);
+    set_memory(16)(&mut node);
+    let description = node.description.get_or_insert_default();
+    description.engine.get_or_insert_default().engine_version =
+        store_objects::pairing::PROGRAM.to_owned();
+    node
+}
+
 pub fn set_state(state: NodeState) -> impl Fn(&mut Node) {
     move |node| node.status.get_or_insert_default().state = state.into()
 }

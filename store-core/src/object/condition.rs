@@ -84,7 +84,7 @@ impl Condition {
 
 /// Turns the parts of a plan into conditions. It must get them in their order, because it hands out the filters in theirs.
 pub(crate) struct Preparation<'a> {
-    catalog: &'a dyn Catalog,
+    pub(crate) catalog: &'a dyn Catalog,
     /// Whether no object has several keys in an index. Ranges of such an index are *bounds*, of which an *and* needs only the intersection.
     has_single_keys: &'a dyn Fn(Option<usize>) -> bool,
     filters: vec::IntoIter<Filter>,
@@ -100,17 +100,6 @@ impl<'a> Preparation<'a> {
             catalog,
             has_single_keys,
             filters: filters.into_iter(),
-        }
-    }
-
-    /// Returns the index and the range of a plan that consists of nothing else.
-    pub(crate) fn range<'p>(&self, plan: &'p Plan) -> Option<(Option<usize>, Span<'p>)> {
-        match plan {
-            Plan::Primary(range) => Some((None, Span::of(range))),
-            Plan::Range { index, range } => {
-                Some((Some(self.catalog.position(index)), Span::of(range)))
-            }
-            _ => None,
         }
     }
 
@@ -142,8 +131,9 @@ impl<'a> Preparation<'a> {
         match plan {
             Plan::All => Condition::all(),
             Plan::Primary(_) | Plan::Range { .. } => {
-                let (index, span) = self.range(plan).expect("a range because it was matched");
-                Condition::Keys(index, RangeSet::of(span))
+                let range = plan.range(self.catalog);
+                let (index, range) = range.expect("a range because it was matched");
+                Condition::Keys(index, RangeSet::of(Span::of(range)))
             }
             Plan::And(plans) => {
                 let mut all = Vec::with_capacity(plans.len());
@@ -164,8 +154,8 @@ impl<'a> Preparation<'a> {
     fn alternatives(&mut self, plans: &VecDeque<Plan>) -> Condition {
         let (mut lists, mut others) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
         for plan in plans {
-            match self.range(plan) {
-                Some((index, span)) => lists.entry(index).or_default().push(span),
+            match plan.range(self.catalog) {
+                Some((index, range)) => lists.entry(index).or_default().push(Span::of(range)),
                 None => others.push(self.condition(plan)),
             }
         }

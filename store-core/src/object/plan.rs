@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::fmt;
 
+use crate::object::candidate::Catalog;
 use crate::object::key_range::KeyRange;
 
 /// Maximum nesting depth of a plan. In a debug build, recursion to this depth takes less than a quarter of a thread's stack.
@@ -33,6 +34,16 @@ pub(super) enum Operator {
 }
 
 impl Plan {
+    /// Returns the index and the range of a plan that consists of nothing else.
+    #[inline]
+    pub(crate) fn range(&self, catalog: &dyn Catalog) -> Option<(Option<usize>, &KeyRange)> {
+        match self {
+            Self::Primary(range) => Some((None, range)),
+            Self::Range { index, range } => Some((Some(catalog.position(index)), range)),
+            _ => None,
+        }
+    }
+
     /// Combines this plan with a later one. Takes the nesting depths of both, and returns that of the result.
     pub(super) fn join(
         &mut self,

@@ -37,6 +37,7 @@ pub trait Read: sealed::Sealed {
     ///
     /// # Panics
     /// If the query uses an index that [`Object::indexes`](crate::Object::indexes) does not list.
+    #[inline]
     fn find<O: Kind<Self::Schema>>(&self, query: Query<O>) -> Rows<'_, O> {
         self.tables().0.get::<O>().find(query)
     }

@@ -183,22 +183,21 @@ impl Reader {
         current: &mut Option<Walk<'a>>,
     ) -> Option<Fetched<'a>> {
         let Self { plan, pass, .. } = self;
-        let scan = plan.position(self.ended, pass.reverse);
-        let scan = scan.filter(|_| self.remaining > 0)?;
-        let walk = current.get_or_insert_with(|| Walk::new(scan, None));
-        let want = self.batch_size.min(self.remaining);
-        Some(match walk.next(table, plan, pass, want) {
-            Some(Piece::Run(run)) => Fetched::Run(run),
-            Some(piece) => {
-                let slot = walk.accepted(table, plan, pass, piece);
-                slot.map_or(Fetched::Nothing, Fetched::Slot)
+        let want = Some(self.batch_size.min(self.remaining)).filter(|want| *want > 0)?;
+        loop {
+            let walk = match current {
+                Some(walk) => walk,
+                None => current.insert(Walk::new(plan.position(self.ended, pass.reverse)?, None)),
+            };
+            match walk.next(table, plan, pass, want) {
+                Some(Piece::Run(run)) => return Some(Fetched::Run(run)),
+                Some(piece) => {
+                    let slot = walk.accepted(table, plan, pass, piece);
+                    return Some(slot.map_or(Fetched::Nothing, Fetched::Slot));
+                }
+                None => (*current, self.ended) = (None, self.ended + 1),
             }
-            None => {
-                *current = None;
-                self.ended += 1;
-                Fetched::Nothing
-            }
-        })
+        }
     }
 
     /// Reads the objects of a run, and returns how many of them it has kept.

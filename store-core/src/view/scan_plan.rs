@@ -43,6 +43,20 @@ impl ScanPlan {
     }
 
     fn new(table: &TableView<'_>, plan: &Plan, filters: Vec<Filter>) -> Self {
+        // Most queries are one range, which needs no preparation.
+        let Some((index, range)) = plan.range(table.catalog) else {
+            return Self::prepare(table, plan, filters);
+        };
+        Self {
+            scans: [RangeScan::new(index, range.clone())].into(),
+            shared: Vec::new(),
+            has_repeats: false,
+            lookup: OnceLock::new(),
+        }
+    }
+
+    #[inline(never)]
+    fn prepare(table: &TableView<'_>, plan: &Plan, filters: Vec<Filter>) -> Self {
         let (mut shared, has_single_keys) = (Vec::new(), |index| table.has_single_keys(index));
         let mut preparation = Preparation::new(table.catalog, &has_single_keys, filters);
         let mut scans = split(&mut preparation, plan, &mut shared);
@@ -154,7 +168,7 @@ impl ScanPlan {
 fn split(preparation: &mut Preparation<'_>, plan: &Plan, shared: &mut Vec<Condition>) -> Scans {
     match plan {
         Plan::Primary(range) | Plan::Range { range, .. } => {
-            let index = preparation.range(plan).and_then(|(index, _)| index);
+            let index = plan.range(preparation.catalog).and_then(|(index, _)| index);
             [RangeScan::new(index, range.clone())].into()
         }
         Plan::All | Plan::Not(_) | Plan::Filter => {

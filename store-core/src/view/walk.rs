@@ -121,7 +121,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Returns the next piece, with at most `want` entries.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn next(
         &mut self,
         table: &TableView<'a>,
@@ -155,7 +155,7 @@ impl<'a> Walk<'a> {
         Some(piece)
     }
 
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn read_source(
         &mut self,
         table: &TableView<'a>,

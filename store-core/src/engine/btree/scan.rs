@@ -37,6 +37,7 @@ impl<'a> Run<'a> {
     }
 
     /// Returns the slots of the whole leaf; the entries are `from..to`.
+    #[cfg_attr(not(debug_assertions), inline)]
     pub(crate) fn slots(&self) -> &'a [u32] {
         node(self.leaf).values()
     }

@@ -68,7 +68,7 @@ pub(in crate::engine) fn is_leaf(page: &Page) -> bool {
 }
 
 /// Returns read access to the keys of a page.
-#[inline]
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub(in crate::engine) fn node(page: &Page) -> Node<'_> {
     count_page_read();
     if is_leaf(page) {

@@ -149,7 +149,7 @@ pub use store::batch::{Batch, BatchError, BatchReport};
 pub use store::follow::{Follow, Followed};
 pub use store::health::Stats;
 pub use store::read::ViewError;
-pub use store::restore::RestoreStateError;
+pub use store::restore_error::RestoreStateError;
 #[cfg(feature = "derive")]
 pub use store_derive::{Key, Object};
 pub use view::expires::Expires;

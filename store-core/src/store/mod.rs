@@ -14,9 +14,15 @@ pub(crate) mod resume;
 
 pub(crate) mod backup;
 
-pub(crate) mod restore;
+mod save;
+
+mod restore;
+
+mod new_epoch;
 
 mod quota;
+
+mod unread;
 
 pub(crate) mod batch;
 
@@ -32,6 +38,7 @@ mod maintenance;
 
 mod deprecated;
 pub(crate) mod replay;
+pub(crate) mod restore_error;
 
 use std::fmt;
 use std::marker::PhantomData;

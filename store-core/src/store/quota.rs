@@ -1,8 +1,7 @@
 //! Sets the quota of a store.
 
-use proposer::{Proposer, Version};
+use proposer::Proposer;
 
-use crate::commit::loan::Loan;
 use crate::commit::quota::Quota;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
@@ -47,40 +46,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             bytes,
             is_soft: false,
         }));
-    }
-
-    /// Limits the transactions that all watchers together have not read, while the store has a quota. Default: 96 MiB.
-    ///
-    /// A transaction counts once, with the encoded size of all its old and new objects; a deleted object counts as both. Transactions that
-    /// commit together count as one. The largest one does not count, so a restore ends no watch.
-    ///
-    /// Above seven eighths of the limit, the watches with the oldest unread transactions may end with
-    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), however little they keep themselves. A watch that has lagged, for this reason or
-    /// because its buffer was full, loses its buffer. `follow` continues from the history in memory, or with a snapshot. A watch
-    /// [with a capacity of its own](crate::Watch::with_capacity) is exempt.
-    ///
-    /// Choose at least twice [`in_flight_bytes_max`](crate::StoreOptions::in_flight_bytes_max), because that much can commit in a burst.
-    pub fn set_unread_bytes_max(&self, bytes: usize) {
-        self.shared().pipeline().unread_bytes_max = bytes;
-    }
-
-    /// Returns the size of the transactions that count towards [that limit](Store::set_unread_bytes_max), including the largest one. `None`
-    /// without a quota.
-    ///
-    /// # Complexity
-    /// Looks into the buffer of each watch. Commits go on meanwhile.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn unread_bytes(&self) -> Option<usize> {
-        let quota = self.shared().pipeline().quota;
-        quota.map(|_| self.shared().unread_bytes())
-    }
-
-    /// For `store-inspect`: lends a value that keeps the snapshot of a version alive. With a quota, the store drops the oldest such values
-    /// when the removed objects that they keep exceed half of [that limit](Store::set_unread_bytes_max).
-    #[doc(hidden)]
-    pub fn lend<T: Send + 'static>(&self, version: Version, value: T) -> Loan<T> {
-        self.shared().lend(version, value)
     }
 
     /// For `stated`: like [`Store::set_quota`], but only for the transactions that call `WriteTx::check_quota`.

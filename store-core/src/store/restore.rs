@@ -1,65 +1,32 @@
-//! Saving the state of a store, restoring it, and continuing after transactions were lost.
+//! Replaces the state of a running store with a saved one.
 
-use std::convert::Infallible;
-use std::io::{self, Read, Write};
-use std::sync::{Arc, mpsc};
+use std::io::Read;
+use std::sync::Arc;
 
-use proposer::{
-    AbortReason, Cluster, Confirmation, Epoch, Key, LogPosition, Payload as _, Proposer,
-    RestoreError, Term, Version,
-};
+use proposer::{AbortReason, Key, LogPosition, Payload as _, Proposer, RestoreError, Version};
 
 use crate::commit::options::greatest_number;
 use crate::commit::quota::Intake;
-use crate::commit::write::WriteTx;
-use crate::object::error::{NO_STATE, TransactionError};
+use crate::object::error::TransactionError;
 use crate::offline::{DroppedFields, Inspection};
 use crate::saved::check::{as_logged, read_backup};
 use crate::saved::progress::{Progress, Tell};
-use crate::saved::{save, too_large};
+use crate::saved::too_large;
 use crate::schema::changes::Changes;
 use crate::schema::codec::Record;
 use crate::schema::tables::Tables;
 use crate::schema::{AnyObject as _, Schema};
 use crate::store::Store;
+use crate::store::restore_error::RestoreStateError;
 use crate::view::read::Read as _;
 use crate::view::snapshot::{Root, Snapshot};
-use crate::wait::pending::Committed;
 use crate::wait::sync::{Mutex, lock};
 
 /// A restore counts this many dropped fields at most. A path may contain the key of a map, so each object could add others.
 const DROPPED_PATHS_MAX: usize = 1_000;
 
-/// # Saving and restoring
+/// # Restoring
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
-    /// Writes the committed state **as plain text**, even if the log is encrypted, and returns its position. Commits continue meanwhile.
-    ///
-    /// Use it to feed a read replica. For a backup, prefer [`Store::backup`], which saves the newest state of a cluster, and encrypts it if
-    /// the log is encrypted.
-    ///
-    /// # Errors
-    /// If writing to `out` fails, or this program could not read an object back. Only objects of an earlier release can cause that.
-    /// Also if this member [has no state](crate::Snapshot::has_state); nothing is written then.
-    pub fn save(&self, out: impl Write) -> io::Result<LogPosition> {
-        self.save_with(out, |_| {})
-    }
-
-    /// Like [`Store::save`], and reports its progress to `tell`. Prefer it for a progress bar.
-    ///
-    /// # Errors
-    /// Like [`Store::save`].
-    pub fn save_with(
-        &self,
-        mut out: impl Write,
-        mut tell: impl FnMut(Progress),
-    ) -> io::Result<LogPosition> {
-        self.check_process().map_err(io::Error::other)?;
-        if !self.has_state() {
-            return Err(io::Error::other(NO_STATE));
-        }
-        save(&self.view(), &self.shared().unchecked, &mut out, &mut tell)
-    }
-
     /// Replaces the whole state with a saved one, in one transaction. Watchers receive the difference. A new epoch begins.
     ///
     /// Use it if the store must keep running. Otherwise, prefer to start an empty directory from the backup, with `Journal::bootstrap_from`
@@ -85,7 +52,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// # Errors
     /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
-    /// must leap, and a proposer with a [`Cluster`] does not [raise its term](proposer::Quorum::raise_term).
+    /// must leap, and a proposer with a [`Cluster`](proposer::Cluster) does not [raise its term](proposer::Quorum::raise_term).
     pub fn restore(&self, from: impl Read) -> Result<Version, RestoreStateError> {
         self.restore_with(from, |_| {})
     }
@@ -178,35 +145,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     fn restore_saved(&self, saved: &Root<S>) -> Result<Version, RestoreStateError> {
         let is_own = self.has_passed(saved.position);
         self.replace(&saved.tables, saved.position, is_own)
-    }
-
-    /// Waits until this member leads a term that the history of a saved state has not reached.
-    fn raise_term(&self, saved: LogPosition) -> Result<(), RestoreStateError> {
-        self.shared().refuse_in_predicate("changed");
-        let passed = self.shared().options.passed_term(saved);
-        let passed = passed.ok_or_else(|| too_large(saved.version))?;
-        if let Some(quorum) = self.proposer().quorum() {
-            let (sender, answer) = mpsc::channel();
-            let confirmation = Confirmation::new(move |raised| drop(sender.send(raised)));
-            quorum.raise_term(passed, confirmation);
-            let raised = answer.recv().expect("a confirmation always answers");
-            raised.map_err(TransactionError::Aborted)?;
-        }
-        // Without a cluster, the store raises the token itself.
-        match self.cluster().map(Cluster::leading_term) {
-            Some(Some(term)) if term <= passed => {
-                Err(RestoreStateError::TermNotRaised { term, passed })
-            }
-            Some(None) => {
-                let (role, _) = self.shared().pipeline().attempt();
-                let reason = role
-                    .term()
-                    .err()
-                    .unwrap_or(AbortReason::NotLeader { leader: None });
-                Err(TransactionError::Aborted(reason).into())
-            }
-            _ => Ok(()),
-        }
     }
 
     /// Replaces the whole state with objects from elsewhere, for example from another kind of store, like [`Store::restore`].
@@ -308,78 +246,5 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     fn has_passed(&self, LogPosition { epoch, version, .. }: LogPosition) -> bool {
         let (view, then) = (self.view(), self.shared().epochs.position(version));
         version <= view.version() && (epoch == view.epoch() || epoch == then.epoch)
-    }
-
-    /// Runs a closure as a transaction that begins a new epoch. Watches cannot resume from before it, and learn that from
-    /// [`HistoryError::Compacted`](proposer::HistoryError::Compacted).
-    ///
-    /// Ignores [`transaction_changes_max`](crate::StoreOptions::transaction_changes_max).
-    ///
-    /// Use it if the log may have lost transactions that others have seen, for example after you went back to a copy of a journal. The
-    /// version [leaps](Version::leap_above), so that their versions are not used again. A forced new cluster does both by itself.
-    ///
-    /// # Errors
-    /// Like [`Store::update`], but without retries. A transaction without changes begins no epoch.
-    ///
-    /// # Panics
-    /// Like [`Store::update`].
-    ///
-    /// # Blocking
-    /// Like [`Store::update`].
-    pub fn update_in_new_epoch<T, E>(
-        &self,
-        transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
-    ) -> Result<Committed<T>, TransactionError<E>> {
-        self.check_process().map_err(TransactionError::Aborted)?;
-        let mut open = self.begin();
-        open.begin_epoch(Epoch::ZERO);
-        if !open.leap(Version::ZERO) {
-            let what = "the version is too large to begin another epoch".to_owned();
-            return Err(TransactionError::Aborted(AbortReason::Failed(what)));
-        }
-        open.run(transaction).wait()
-    }
-}
-
-/// Why a saved state was not restored.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum RestoreStateError {
-    /// The saved state cannot be read.
-    #[error(transparent)]
-    Saved(#[from] RestoreError),
-    /// The transaction was not committed.
-    #[error("{}", not_committed(.0))]
-    Transaction(TransactionError<Infallible>),
-    /// The state is from another history, and the proposer's [`Cluster`] has not raised its fencing token. Nothing was changed.
-    #[error(
-        "the cluster leads term {term}, but the history of the saved state may have used fencing tokens up to {passed}; implement `Quorum::raise_term` in the proposer"
-    )]
-    TermNotRaised {
-        /// The term that the cluster leads.
-        term: Term,
-        /// The term that it must exceed.
-        passed: Term,
-    },
-}
-
-impl From<TransactionError<Infallible>> for RestoreStateError {
-    fn from(error: TransactionError<Infallible>) -> Self {
-        Self::Transaction(error)
-    }
-}
-
-/// Adapts the log's advice, which is meant for an ordinary transaction.
-fn not_committed(error: &TransactionError<Infallible>) -> String {
-    match error {
-        TransactionError::Aborted(AbortReason::TooLarge { size, max }) => format!(
-            "the backup differs from the current state by {size} bytes, and the log takes {max} at most; nothing was changed. Start a \
-             new store from the backup instead, with `init --from`, `Journal::bootstrap_from`, `Database::create_from` or `RaftBuilder::backup`"
-        ),
-        TransactionError::Aborted(AbortReason::NoSpace { path, bytes }) => format!(
-            "the disk of {path} has no room for a transaction of {bytes} bytes and the restored state; nothing was changed. Free space \
-             there, and in a cluster on every member, then try again"
-        ),
-        other => other.to_string(),
     }
 }

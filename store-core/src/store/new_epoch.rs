@@ -1,0 +1,76 @@
+//! Continues after transactions may have been lost, with versions and fencing tokens that the lost history has not used.
+
+use std::sync::mpsc;
+
+use proposer::{AbortReason, Cluster, Confirmation, Epoch, LogPosition, Proposer, Version};
+
+use crate::commit::write::WriteTx;
+use crate::object::error::TransactionError;
+use crate::saved::too_large;
+use crate::schema::Schema;
+use crate::schema::changes::Changes;
+use crate::store::Store;
+use crate::store::restore_error::RestoreStateError;
+use crate::wait::pending::Committed;
+
+/// # Continuing after a loss
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Runs a closure as a transaction that begins a new epoch. Watches cannot resume from before it, and learn that from
+    /// [`HistoryError::Compacted`](proposer::HistoryError::Compacted).
+    ///
+    /// Ignores [`transaction_changes_max`](crate::StoreOptions::transaction_changes_max).
+    ///
+    /// Use it if the log may have lost transactions that others have seen, for example after you went back to a copy of a journal. The
+    /// version [leaps](Version::leap_above), so that their versions are not used again. A forced new cluster does both by itself.
+    ///
+    /// # Errors
+    /// Like [`Store::update`], but without retries. A transaction without changes begins no epoch.
+    ///
+    /// # Panics
+    /// Like [`Store::update`].
+    ///
+    /// # Blocking
+    /// Like [`Store::update`].
+    pub fn update_in_new_epoch<T, E>(
+        &self,
+        transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Result<Committed<T>, TransactionError<E>> {
+        self.check_process().map_err(TransactionError::Aborted)?;
+        let mut open = self.begin();
+        open.begin_epoch(Epoch::ZERO);
+        if !open.leap(Version::ZERO) {
+            let what = "the version is too large to begin another epoch".to_owned();
+            return Err(TransactionError::Aborted(AbortReason::Failed(what)));
+        }
+        open.run(transaction).wait()
+    }
+
+    /// Waits until this member leads a term that the history of a saved state has not reached.
+    pub(super) fn raise_term(&self, saved: LogPosition) -> Result<(), RestoreStateError> {
+        self.shared().refuse_in_predicate("changed");
+        let passed = self.shared().options.passed_term(saved);
+        let passed = passed.ok_or_else(|| too_large(saved.version))?;
+        if let Some(quorum) = self.proposer().quorum() {
+            let (sender, answer) = mpsc::channel();
+            let confirmation = Confirmation::new(move |raised| drop(sender.send(raised)));
+            quorum.raise_term(passed, confirmation);
+            let raised = answer.recv().expect("a confirmation always answers");
+            raised.map_err(TransactionError::Aborted)?;
+        }
+        // Without a cluster, the store raises the token itself.
+        match self.cluster().map(Cluster::leading_term) {
+            Some(Some(term)) if term <= passed => {
+                Err(RestoreStateError::TermNotRaised { term, passed })
+            }
+            Some(None) => {
+                let (role, _) = self.shared().pipeline().attempt();
+                let reason = role
+                    .term()
+                    .err()
+                    .unwrap_or(AbortReason::NotLeader { leader: None });
+                Err(TransactionError::Aborted(reason).into())
+            }
+            _ => Ok(()),
+        }
+    }
+}

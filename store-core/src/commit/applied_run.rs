@@ -47,7 +47,8 @@ impl<S: Schema> AppliedRun<S> {
             && (self.transactions.is_empty() || self.position.epoch == proposal.epoch)
     }
 
-    /// Applies the changes of a proposal. Call it without locks: changing a table may drop old objects, which runs user code.
+    /// Applies the changes of a proposal. Changing a table may drop old objects, which runs user code. So call it without locks, unless
+    /// the store is still opening: no user code can reach it then.
     ///
     /// # Errors
     /// If a table rejects a change. The tables then have the same objects as before. During a recovery, a conflict relaxes the table's

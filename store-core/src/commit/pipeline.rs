@@ -569,7 +569,7 @@ impl<S: Schema> Pipeline<S> {
         self.supersede(effects);
     }
 
-    /// Replaces the tables of the committed state by others with the same objects. Nothing is in flight.
+    /// Replaces the tables of the committed state without a transaction. Nothing is in flight.
     pub(crate) fn alter_tables(&mut self, tables: Tables<S>, effects: &mut Effects<S>) {
         let position = self.committed.position;
         let root = Arc::new(Root { position, tables });

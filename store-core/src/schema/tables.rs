@@ -126,7 +126,7 @@ impl<S> Tables<S> {
         }
     }
 
-    /// Returns no tables at all, for [`Tables::swap`].
+    /// Returns no tables at all, as a placeholder. Reading a table of it panics.
     pub(crate) fn none() -> Self {
         Self::from_list(&[])
     }

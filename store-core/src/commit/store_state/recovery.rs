@@ -30,7 +30,7 @@ impl<S: Schema> StoreState<S> {
     pub(super) fn whole_snapshot(&self) -> Snapshot<S> {
         let is_opening = self.is_opening.load(Ordering::Acquire);
         let _serial = is_opening.then(|| lock(&self.committing));
-        self.snapshot()
+        Snapshot::new(self.committed.load_shared())
     }
 
     /// Records that the log has started.

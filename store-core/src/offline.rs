@@ -81,9 +81,10 @@ pub fn stowed_header(bytes: &[u8]) -> Option<usize> {
     object::messagepack::extension::header_len(bytes)
 }
 
-/// Whether two encodings are equal, apart from the order of a `HashMap`.
+/// Whether two encodings have each byte equally often, so that the order of a `HashMap` does not count. Two values that only swap their
+/// places pass, too.
 #[must_use]
-pub fn are_equal_bytes(one: &[u8], other: &[u8]) -> bool {
+pub fn is_permutation(one: &[u8], other: &[u8]) -> bool {
     object::distance(one, other) == 0
 }
 

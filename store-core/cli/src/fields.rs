@@ -52,7 +52,7 @@ fn dropped_from_record(stored: &[u8], kept: &[u8], recode: Recode<'_>) -> BTreeS
         given: stored,
         parts: &messagepack::parts(stored),
         replace: messagepack::with_other_values,
-        is_same: &|bytes| recode(bytes).is_some_and(|it| offline::are_equal_bytes(&it, kept)),
+        is_same: &|bytes| recode(bytes).is_some_and(|it| offline::is_permutation(&it, kept)),
     };
     experiment.dropped(&messagepack::parts(kept))
 }

@@ -10,6 +10,7 @@
 //! node returns, the slot gets the current spec at once, and the status stays.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 use std::time::{Duration, SystemTime};
 
 use store_objects::notes::Note;
@@ -241,18 +242,14 @@ impl Rollout {
                 && target.task_before_update(&slot.tasks, started_at).is_some()
         });
         let judged_nodes: BTreeSet<_> = judged.map(|(key, _)| key.clone()).collect();
-        let mut rollout = Self {
+        Self {
             status,
             lacks_judged_node: judged_nodes.is_empty(),
             judged_nodes,
-            unplaced: BTreeSet::new(),
+            unplaced: select(&had_no_room),
             suspects: select(&is_suspect),
             progress: Progress::default(),
-        };
-        let mut unplaced: BTreeSet<_> = select(&had_no_room);
-        unplaced.retain(|key| rollout.part_of(key) != Part::None);
-        rollout.unplaced = unplaced;
-        rollout
+        }
     }
 
     /// Notes the assessed slots in the progress. Replaces their outdated tasks that have no room.
@@ -260,6 +257,9 @@ impl Rollout {
         let target = slots.target;
         if slots.is_whole {
             self.lacks_judged_node ^= self.has_new_parts(target);
+            let mut unplaced = take(&mut self.unplaced);
+            unplaced.retain(|key| self.part_of(key) != Part::None);
+            self.unplaced = unplaced;
             self.progress = Progress::default();
             self.suspects.retain(|key| slots.assessed.contains_key(key));
         }

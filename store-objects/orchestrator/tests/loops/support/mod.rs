@@ -441,8 +441,8 @@ pub fn manager_without_engine(id: &str) -> Node {
     set_availability(Availability::Drain)(&mut node);
     set_memory(16)(&mut node);
     let description = node.description.get_or_insert_default();
-    description.engine.get_or_insert_default().engine_version =
-        store_objects::pairing::PROGRAM.to_owned();
+    let engine = description.engine.get_or_insert_default();
+    engine.engine_version = store_objects::pairing::PROGRAM.into();
     node
 }
 

@@ -8,7 +8,14 @@ use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
 
 /// The examples that run until they are killed.
-const ENDLESS: [&str; 5] = ["embedded", "jobs", "jobs_worker", "kubernetes", "live_list"];
+const ENDLESS: [&str; 6] = [
+    "embedded",
+    "jobs",
+    "jobs_worker",
+    "kubernetes",
+    "live_list",
+    "own_control_plane",
+];
 
 /// Runs all examples.
 ///

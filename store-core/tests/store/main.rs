@@ -30,8 +30,6 @@ mod large_backups;
 mod lost_history;
 mod mixed_operations;
 mod model;
-#[expect(dead_code, reason = "it contains the `main` of the guide")]
-mod own_control_plane;
 mod own_proposer;
 mod packed_history;
 mod pages;

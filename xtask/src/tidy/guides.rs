@@ -2,8 +2,6 @@
 
 use super::{Finding, Tree};
 
-/// Guides with servers, which a documentation test cannot run, and the files that contain the same program with a test.
-const SERVERS: &[(&str, &str)] = &[(FIRST, "store-core/tests/store/own_control_plane.rs")];
 /// Guides that show parts of an example, in blocks that documentation tests ignore, and the files or directories of those examples.
 const EXCERPTS: &[(&str, &str)] = &[
     ("proposer/raft/guides/job_queue.md", JOB_QUEUE),
@@ -21,18 +19,15 @@ const EXCERPTS: &[(&str, &str)] = &[
 const EMBEDDED: &str = "controlapi/core/examples/embedded/";
 const JOB_QUEUE: &str = "proposer/raft/examples/job_queue/";
 const OPERATOR: &str = "store-core/service/examples/operator/operator.rs";
-const FIRST: &str = "store-core/guides/own_control_plane.md";
 
-/// Programs that promise to be short: the file or directory, and the maximum number of lines that are neither blank nor comments.
+/// Programs that promise to be short: the file or directory, and the maximum number of lines that are no blanks, comments or tests.
 const SHORT: &[(&str, usize)] = &[
     ("store-core/examples/own_tables.rs", 45),
     ("proposer/raft/examples/three_members/main.rs", 220),
+    ("store-core/examples/own_control_plane.rs", 100),
     (JOB_QUEUE, 350),
     (OPERATOR, 170),
 ];
-
-/// The title of [`FIRST`] promises this number of lines. Comments count, too.
-const FIRST_LINES_MAX: usize = 100;
 
 /// Rule: the guide shows the program that is tested, and short programs stay short.
 pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
@@ -45,31 +40,6 @@ pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
             fix: fix.to_owned(),
         });
     };
-    for (guide, file) in SERVERS {
-        let (text, tested) = match (tree.text(guide), tree.text(file)) {
-            (Some(text), Some(tested)) => (text, tested),
-            (None, None) => continue,
-            _ => {
-                let problem = format!("either this guide or {file} is missing");
-                found(guide, problem, "write it, or correct this list");
-                continue;
-            }
-        };
-        let program = text.split_once("```rust,").and_then(|(_, rest)| {
-            let (_, rest) = rest.split_once('\n')?;
-            rest.split_once("```")
-        });
-        let program = program.map_or("", |(program, _)| program);
-        if program.is_empty() || !tested.contains(program) {
-            let problem = format!("the program differs from that in {file}");
-            found(guide, problem, "copy it from there");
-        }
-        let lines = program.lines().filter(|line| !line.is_empty()).count();
-        if *guide == FIRST && lines > FIRST_LINES_MAX {
-            let problem = format!("the program has {lines} lines, its title says 100");
-            found(guide, problem, "shorten it");
-        }
-    }
     for (guide, dir) in EXCERPTS {
         let (text, tested) = (tree.text(guide).unwrap_or_default(), sources(tree, dir));
         for block in text.split("```rust,ignore\n").skip(1) {
@@ -84,6 +54,7 @@ pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
     for (path, max) in SHORT {
         let code = sources(tree, path)
             .lines()
+            .take_while(|line| !line.starts_with("mod tests {"))
             .map(str::trim)
             .filter(|line| !line.is_empty() && !line.starts_with("//"))
             .count();
@@ -126,20 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_differs_or_is_too_long_is_found() {
-        let guide = |program: &str| format!("# X\n```rust,no_run\n{program}```\n");
-        let tree = |shown: &str, tested: &str| {
-            Tree::default()
-                .with(FIRST, &guide(shown))
-                .with(SERVERS[0].1, &format!("//! X.\n{tested}mod tests {{}}\n"))
-        };
-        assert!(programs(&tree("run();\n", "run();\n")).is_empty());
-        assert_eq!(at(&programs(&tree("run();\n", "stop();\n"))), [FIRST]);
-        let alone = Tree::default().with(FIRST, &guide("run();\n"));
-        assert_eq!(at(&programs(&alone)), [FIRST]);
-        let long = "run();\n".repeat(FIRST_LINES_MAX + 1);
-        assert_eq!(at(&programs(&tree(&long, &long))), [FIRST]);
-
+    fn a_program_that_is_too_long_is_found() {
         let (path, max) = SHORT[0];
         let code =
             |lines| Tree::default().with(path, &format!("//! X.\n\n{}", "f();\n".repeat(lines)));

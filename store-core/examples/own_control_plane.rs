@@ -1,4 +1,4 @@
-//! The program of the guide "Your own control plane in 100 lines", and its test. `cargo xtask tidy` compares the two.
+//! A control plane in 100 lines, with threads and no async runtime. The guide "Your own control plane" shows how to use it.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
@@ -105,6 +105,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Err(assign_jobs(&store).into())
 }
 
+#[cfg(test)]
 mod tests {
     use std::io::Read as _;
     use std::net::SocketAddr;

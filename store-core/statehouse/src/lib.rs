@@ -73,7 +73,6 @@ pub mod prelude;
 /// [epoch]: crate#in-the-repository
 /// [limits]: crate#in-the-repository
 /// [rule]: crate::store::guides::memory#choosing-a-quota
-/// [Large objects]: crate::store::guides::large_objects
 /// [metric]: crate#in-the-repository
 /// [counters]: crate::store::guides::from_sql#numbers-that-must-never-repeat
 /// [Unreadable objects]: crate::store::guides::changing_a_table#unreadable-objects
@@ -83,7 +82,7 @@ pub mod prelude;
 pub mod operating {}
 
 /// [backups]: crate::operating#backups
-/// [rule for a force]: crate::operating#forcing-a-new-cluster
+/// [rule for forcing]: crate::operating#forcing-a-new-cluster
 /// [Running on PostgreSQL]: crate::on_postgres
 /// [Choosing a quota]: crate::store::guides::memory#choosing-a-quota
 /// [restoring]: crate::operating#restoring

@@ -243,9 +243,8 @@ impl<T: Payload> RaftBuilder<T> {
     /// The survivor keeps all transactions in its log. Those that only lost members had are gone, even if they were acknowledged. So the
     /// start begins a new epoch with an empty transaction, whose version leaps. No watch resumes from before it.
     ///
-    /// The survivor first asks every member in its log and in its [list](Self::members). The start fails, and changes nothing, if a
-    /// majority runs, or if any answer shows a newer log, another force in progress, or another cluster, which may have succeeded this one.
-    /// Members that are empty, or give no answer within five seconds, do not count.
+    /// The survivor first asks every member in its log and in its [list](Self::members). The start fails, and changes nothing, if their
+    /// answers show that forcing could do harm. The guide "Operating a service" of the crate `statehouse` has the rule.
     ///
     /// No rule can see a member that is stopped or cut off. So **destroy the other members' storage, and then remove the setting.**
     /// Otherwise an old copy of the survivor's directory can force again, and the lost members may together still have a quorum.

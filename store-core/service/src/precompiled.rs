@@ -13,7 +13,8 @@ use crate::{
     Commands, ExecuteError, Failure, Next, Receipt, Reconciler, Refusal, StoreRefusal, TypedCommand,
 };
 
-schema! { struct Samples { Receipt } }
+// Otherwise the page of `Receipt` would list its traits for this schema.
+schema! { #[doc(hidden)] struct Samples { Receipt } }
 
 #[derive(Serialize, Deserialize)]
 struct Sample;

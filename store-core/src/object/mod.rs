@@ -240,6 +240,7 @@ pub(crate) fn with_buffer<T>(work: impl FnOnce(&mut Vec<u8>) -> T) -> T {
 struct LentBuffer(Vec<u8>);
 
 impl LentBuffer {
+    #[cfg_attr(not(debug_assertions), inline)]
     fn take() -> Self {
         // A thread that ends has no buffers any more, but the destructors of its other variables may still write.
         let kept = BUFFERS.try_with(|buffers| buffers.borrow_mut().pop());
@@ -250,6 +251,7 @@ impl LentBuffer {
 }
 
 impl Drop for LentBuffer {
+    #[cfg_attr(not(debug_assertions), inline)]
     fn drop(&mut self) {
         if self.0.capacity() <= BUFFER_BYTES_MAX {
             let buffer = std::mem::take(&mut self.0);

@@ -1,10 +1,10 @@
-//! Compares the output of the example with the workspace's README.
+//! Compares the output of the example with the manual.
 
 #[test]
-fn the_readme_shows_the_whole_output() {
+fn the_manual_shows_the_whole_output() {
     let mut printed = Vec::new();
     super::run(&mut printed).unwrap();
     let block = format!("```text\n{}```\n", String::from_utf8(printed).unwrap());
-    let readme = include_str!("../../../../README.md");
-    assert!(readme.contains(&block), "README.md must show\n{block}");
+    let page = include_str!("../../../../docs/ARCHITECTURE.md");
+    assert!(page.contains(&block), "ARCHITECTURE.md must show\n{block}");
 }

@@ -19,8 +19,8 @@ use proposer::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_core::{
-    Changes, Meta, Object, Position, Query, Read as _, Snapshot, Store, StoreOptions, WriteError,
-    schema,
+    Changes, Index, Meta, Object, Position, Query, Read as _, Snapshot, Store, StoreOptions,
+    WriteError, schema,
 };
 use store_inspect::Feed;
 use tokio::sync::mpsc;
@@ -29,6 +29,7 @@ use tokio::time::{Instant, sleep, timeout};
 const SECOND: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+#[object(index = BY_NUMBER)]
 struct Note {
     #[key]
     id: u64,
@@ -37,6 +38,14 @@ struct Note {
     text: String,
     meta: Meta,
 }
+
+/// Counts its calls for the notes with the text [`COUNTED`].
+const BY_NUMBER: Index<Note, u64> = Index::non_unique("number", |note, keys| {
+    KEYS.fetch_add((note.text == COUNTED).into(), Ordering::Relaxed);
+    keys.push(&note.id);
+});
+const COUNTED: &str = "counted";
+static KEYS: AtomicUsize = AtomicUsize::new(0);
 
 schema! { struct Tables { Note } }
 
@@ -164,6 +173,23 @@ async fn the_first_result_of_an_and_costs_what_its_smallest_operand_costs() {
     client.read().await;
     assert_eq!(client.objects.len(), 10);
     assert!(READ.load(Ordering::Relaxed) < 100, "{READ:?} objects");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_list_of_keys_costs_a_few_keys_for_each_object() {
+    let list = || BY_NUMBER.any_of(&(0..500).map(|half| 2 * half).collect::<Vec<_>>());
+    let in_or = shown().and(list()).or(Note::BY_IS_HIDDEN.eq(&true));
+    for query in [list(), list().and(shown()), shown().and_not(list()), in_or] {
+        let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+        put(&store, 0..1_000, COUNTED);
+        KEYS.store(0, Ordering::Relaxed);
+        client.connect(&Feed::new(&store), query.clone());
+        client.read().await;
+        put(&store, 0..1_000, COUNTED);
+        assert_eq!(client.read().await, "changes heartbeat");
+        assert_eq!(client.objects.len(), 500);
+        assert!(KEYS.load(Ordering::Relaxed) < 20_000, "{KEYS:?}, {query:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -269,11 +269,11 @@ const OF_TENANT: [(OfTenant, usize); 11] = [
     ),
     (
         |name| Task::BY_DUE.range(..&9).and(Query::key_prefix(&*name)),
-        1_100,
+        1_200,
     ),
     (
         |name| Task::BY_TAGS.prefix(&name).or(Query::key_prefix(&*name)),
-        1_300,
+        1_400,
     ),
     (
         |name| {

@@ -140,12 +140,16 @@ fn a_member_with_a_new_unique_index_stops_at_a_duplicate_until_it_is_gone() {
         .unwrap_err();
     assert!(reason.contains("job dig holds it"), "{reason}");
 
-    // After a restart, it stops as soon as it knows that the duplicate is still there, with or without a reader.
-    cluster.start::<unique::Tables>(&[3]);
-    let reason = until("a failure", || cluster.members[&3].failure());
-    assert!(reason.contains("job dig holds it"), "{reason}");
-    cluster.start::<unique::Tables>(&[3]);
-    assert!(!cluster.members[&3].reads());
+    // After a restart, it stops as soon as it knows that the duplicate is still there, with or without a reader. If it knows that
+    // while its store opens, the start fails.
+    for has_reader in [false, true] {
+        let refusal = cluster.try_start::<unique::Tables>(3).err();
+        let reason = refusal.unwrap_or_else(|| {
+            assert!(!(has_reader && cluster.members[&3].reads()));
+            until("a failure", || cluster.members[&3].failure())
+        });
+        assert!(reason.contains("job dig holds it"), "{reason}");
+    }
 
     // This release has no index either, and takes the worker from the job that it writes.
     cluster.start::<added::Tables>(&[2, 1]);

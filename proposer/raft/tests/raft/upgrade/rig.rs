@@ -122,23 +122,29 @@ impl Cluster {
     /// Starts members one after the other, and stops each one first if it runs.
     pub(super) fn start<S: Release>(&mut self, ids: &[u64]) {
         for &id in ids {
-            self.members.remove(&id);
-            let begin = if id == 1 {
-                RaftBuilder::bootstrap
-            } else {
-                RaftBuilder::join
-            };
-            let options = RaftOptions {
-                commit_timeout: Duration::from_secs(2),
-                ..RaftOptions::default()
-            };
-            let member = Raft::builder(MemberId::new(id)).options(options);
-            let member = member.transport(self.network.member(&address(id)));
-            let storage = Storage::open(self.dir.path().join(id.to_string())).unwrap();
-            let raft = Arc::new(begin(member.storage(storage)).unwrap());
-            let store = Store::<S>::new(Arc::clone(&raft)).unwrap();
-            self.members.insert(id, Box::new((raft, store)));
+            self.try_start::<S>(id).unwrap();
         }
+    }
+
+    /// Starts one member, or returns why its store does not open.
+    pub(super) fn try_start<S: Release>(&mut self, id: u64) -> Result<(), String> {
+        self.members.remove(&id);
+        let begin = if id == 1 {
+            RaftBuilder::bootstrap
+        } else {
+            RaftBuilder::join
+        };
+        let options = RaftOptions {
+            commit_timeout: Duration::from_secs(2),
+            ..RaftOptions::default()
+        };
+        let member = Raft::builder(MemberId::new(id)).options(options);
+        let member = member.transport(self.network.member(&address(id)));
+        let storage = Storage::open(self.dir.path().join(id.to_string())).unwrap();
+        let raft = Arc::new(begin(member.storage(storage)).unwrap());
+        let store = Store::<S>::new(Arc::clone(&raft)).map_err(|error| error.to_string())?;
+        self.members.insert(id, Box::new((raft, store)));
+        Ok(())
     }
 
     /// Commits a job on one of these members, and waits until they all have it. Returns the ID of the member that leads.

@@ -272,6 +272,8 @@ fn a_follow_that_has_lagged_reads_the_log_only_without_the_limit() {
 /// A receiver could get snapshots without end, and nothing said why.
 #[test]
 fn a_follow_that_gets_a_snapshot_instead_of_the_log_warns_once() {
+    // With a single subscriber, `tracing` disables a line for all threads if a thread without a subscriber reaches it first.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let warnings = |adapt: fn(Follow<Notes>) -> Follow<Notes>, writes| {
         let (mut observed, log) = (Observed::in_memory(), NamedTempFile::new().unwrap());
         let mut follow = adapt(observed.store.follow(Watch::everything()));

@@ -184,6 +184,8 @@ fn a_cluster_survives_dead_connections() {
 #[test]
 fn a_cluster_survives_idleness_without_logging() {
     let file = tempfile::NamedTempFile::new().unwrap();
+    // With a single subscriber, `tracing` disables a line for all threads if a thread without a subscriber reaches it first.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let _logging = tracing::subscriber::set_default(
         tracing_subscriber::fmt()
             .with_writer(file.reopen().unwrap())
@@ -210,7 +212,6 @@ fn a_cluster_survives_idleness_without_logging() {
 #[test]
 fn a_cluster_survives_elections_and_logs_them() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    // With a single subscriber, `tracing` disables a line for all threads if a thread without a subscriber reaches it first.
     let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let log = tracing_subscriber::fmt().with_env_filter("info,openraft=off");
     let _logging =

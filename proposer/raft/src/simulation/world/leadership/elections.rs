@@ -111,12 +111,22 @@ impl World {
     /// The lease of a new leader rests on a follower whose disk has only the vote. That follower restarts, and a rival campaigns.
     async fn restart_after_vote(&mut self) {
         let rival = self.settle().await;
-        let (_, mut others) = self.places(&rival);
+        let (own, mut others) = self.places(&rival);
         let successor = rival.member.successor().unwrap();
         others.sort_by_key(|place| self.nodes[*place].id.get() != successor);
         let (leader, voter) = (others[0], others[1]);
         self.nodes[voter].disk.hang_after_vote();
-        rival.member.hand_over().await.unwrap();
+        // Only the follower may elect the successor. Otherwise the first entry can overtake the request for its vote, whose answer then
+        // waits for the disk, and the heartbeats behind it.
+        self.nodes[own].disk.hang();
+        let elect = async {
+            let member = &self.nodes[leader].process.as_ref().unwrap().member;
+            let has_won = || member.metrics().state == ServerState::Leader;
+            within("the follower elects the successor", until(has_won)).await;
+            self.nodes[own].disk.resume();
+        };
+        let (handover, ()) = tokio::join!(biased; rival.member.hand_over(), elect);
+        handover.unwrap();
         within("the successor takes over", self.leader()).await;
         self.cut_off(leader, &[voter]);
         sleep(self.options.silence_max()).await;

@@ -451,10 +451,10 @@ fn a_member_is_exported_despite_damage_before_its_saved_state() {
     let (first, mut bytes) = files(&site.path("data/log/log")).pop_first().unwrap();
     member.raft.compact_now().wait().unwrap();
     add(&member.store, 2, "late");
+    wait_until(|| !first.exists());
     cluster.stop(member.id);
     // As if the compaction had kept the file.
     bytes.truncate(bytes.windows(5).position(|it| it == b"early").unwrap());
-    assert!(!first.exists());
     fs::write(&first, bytes).unwrap();
     assert_has(&site.run::<Tables>("export data").unwrap(), r#""late""#);
     assert_has(

@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
-use std::time::{Duration, Instant};
 
 use clap::{CommandFactory as _, Parser};
 use proposer::{Key, Loopback, StartError};
@@ -14,7 +13,7 @@ use store_core::{Read as _, Store};
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::admin::{assert_fails, run};
-use crate::support::{Job, Site, Tables, add, assert_has, fill};
+use crate::support::{Job, Site, Tables, add, assert_has, fill, wait_until};
 
 pub(crate) const FIRST: &str = "--members 7=a:1 --address a:1";
 
@@ -113,14 +112,6 @@ fn warnings(site: &Site) -> impl Fn() -> String {
     let log = tracing_subscriber::fmt().with_writer(fs::File::create(&path).unwrap());
     log.with_max_level(LevelFilter::WARN).init();
     move || fs::read_to_string(&path).unwrap()
-}
-
-fn wait_until(is_so: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !is_so() {
-        assert!(began.elapsed() < Duration::from_mins(1), "it never happens");
-        std::thread::sleep(Duration::from_millis(10));
-    }
 }
 
 fn id(store: &Store<Tables>) -> u64 {

@@ -7,9 +7,9 @@
 //! - a restart does not shorten a lease, and no two members report at once that they lead;
 //! - an election with a single candidate takes one term, however slow the disks of its voters are;
 //! - a member acknowledges a saved state only after it has stored it;
-//! - a compaction on request removes each entry that was acknowledged before it;
 //! - once a vanished member answers again, no request waits for one of its dead connections.
 
+mod compaction;
 mod elections;
 mod reads;
 
@@ -169,16 +169,6 @@ fn a_cluster_survives_a_needless_state() {
         &[3, 5],
         Timeouts::Equal,
         World::send_needless_state,
-    );
-}
-
-#[test]
-fn a_cluster_survives_a_compaction_after_a_write() {
-    check(
-        "a_compaction_after_a_write",
-        &[1, 3],
-        Timeouts::Any,
-        World::compact_after_write,
     );
 }
 
@@ -518,20 +508,6 @@ impl World {
         let change = ChangeMembers::RemoveVoters([self.nodes[others[0]].id.get()].into());
         let _ = timeout(POLL, old.member.raft.change_membership(change, true)).await;
         within("the leader hands over", self.write_without(&old)).await;
-    }
-
-    /// The store acknowledges a write before openraft counts it as applied.
-    async fn compact_after_write(&mut self) {
-        let (leader, shared) = (self.settle().await, self.shared.clone());
-        // A task runs as soon as it is woken, and so before openraft's.
-        let client = tokio::spawn(async move {
-            let outcome = shared.write(&leader).await;
-            assert!(matches!(outcome, Outcome::Committed(_)), "{outcome:?}");
-            leader.member.compact_now().await.unwrap();
-            let log = &leader.member.dialer.log;
-            assert_eq!(log.purged(), log.last(), "the write is still in the log");
-        });
-        within("the leader compacts", client).await.unwrap();
     }
 
     /// A follower knows that entries are committed, but its log has not flushed them. It gets them as a saved state, and loses its power.

@@ -8,8 +8,10 @@ use proposer::log::Vault;
 
 /// The next thing that the process does.
 pub(super) enum Phase {
-    /// Looks at the state directory, and waits if that is empty or locked.
+    /// Looks at the state directory, and waits for the key if that is locked.
     Begin,
+    /// Waits for `docker swarm init` or `join`. Opens no state that appears meanwhile, because somebody may still be copying it.
+    Wait,
     Serve(Start),
     Leave(Departure),
     /// Carries out `docker swarm init --force-new-cluster`.

@@ -72,6 +72,7 @@ fn serve(settings: &Settings) -> Result<(), RunError> {
         next = match next {
             // The remote port is closed meanwhile, so that nodes turn to another manager at once.
             Ok(Phase::Begin) => swarm::begin(settings, &mut process),
+            Ok(Phase::Wait) => swarm::wait(settings, &mut process),
             Ok(Phase::Serve(mut start)) => {
                 let served = swarm::enrolled(settings)
                     .and_then(|settings| serve_store(&settings, &mut process, &mut start));

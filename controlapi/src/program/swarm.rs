@@ -45,7 +45,7 @@ use super::process::{Changes, Process};
 use super::settings::Settings;
 use super::unlock;
 
-/// Completes what a kill has interrupted. Then waits for a cluster or for the unlock key, if the state directory needs one of them.
+/// Completes what a kill has interrupted. Then waits for the unlock key, if the state directory needs one.
 pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase, RunError> {
     let dir = settings.options.state_dir()?;
     if !settings.await_cluster {
@@ -70,6 +70,11 @@ pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase,
     }
     // A kill may have left this file, which would hinder an import. Usually it does not exist.
     let _ = fs::remove_file(dir.join(enrollment::PART));
+    Ok(Phase::Wait)
+}
+
+/// Serves without a cluster, until a request has prepared the state directory.
+pub(super) fn wait(settings: &Settings, process: &mut Process) -> Result<Phase, RunError> {
     let host = process
         .docker_file()
         .map(|file| format!("unix://{}", file.path().display()));

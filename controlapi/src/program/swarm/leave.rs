@@ -90,8 +90,9 @@ pub(in crate::program) fn leave(
         reply.send(failure.map_or(Ok(String::new()), Err));
     }
     match left {
-        Err(error) if !goes_on => Err(error),
-        _ => Ok(Phase::Begin),
+        Ok(_) => Ok(Phase::Wait),
+        Err(_) if goes_on => Ok(Phase::Begin),
+        Err(error) => Err(error),
     }
 }
 

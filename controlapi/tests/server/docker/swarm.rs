@@ -190,14 +190,43 @@ fn the_options_of_init_survive_a_restart_and_the_state_survives_leave() {
     machine.assert_waits(1);
 
     // The way back, as the manual describes it.
+    machine.stated.kill();
+    move_back(&machine);
+    machine.restart();
+    assert_eq!(machine.stated.remote(), machine.address);
+    assert_eq!(machine.api.list("/services").len(), 1);
+}
+
+/// A state that is still being moved or copied into the directory is incomplete, so only a start may open one.
+#[test]
+fn a_server_that_has_left_opens_no_state_until_its_restart() {
+    if !is_linux_or_skip() {
+        return;
+    }
+    let mut machine = Machine::start();
+    machine.init();
+    machine.api.post("/services/create", &service("web"));
+    thread::scope(|scope| {
+        let leaving = scope.spawn(|| machine.api.post("/swarm/leave?force=1", NO_BODY));
+        // `leave` removes this file last, so that is the earliest moment for a state to return.
+        let enrollment = machine.state().join("enrollment.json");
+        while enrollment.exists() && !leaving.is_finished() {
+            thread::yield_now();
+        }
+        move_back(&machine);
+    });
+    let request = machine.request(json!({}));
+    machine.refuses(INIT, &request, 503, "restart the server");
+    machine.restart();
+    assert_eq!(machine.api.list("/services").len(), 1);
+}
+
+/// Moves the files of the only former state up into the state directory.
+fn move_back(machine: &Machine) {
     let former = machine.state().join(&machine.files()[0]);
     for file in fs::read_dir(former).unwrap().flatten() {
         fs::rename(file.path(), machine.state().join(file.file_name())).unwrap();
     }
-    machine.refuses(INIT, &request, 503, "restart the server");
-    machine.restart();
-    assert_eq!(machine.stated.remote(), machine.address);
-    assert_eq!(machine.api.list("/services").len(), 1);
 }
 
 #[test]

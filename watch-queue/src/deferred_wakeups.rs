@@ -5,9 +5,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread;
 
-use crate::Topics;
 use crate::batch::Audience;
 use crate::publication::Publication;
+use crate::{Position, Topics};
 
 /// The deferred part of [`Queue::deliver`](crate::Queue::deliver). Dropping it wakes the waiting tasks and drops the
 /// events that nobody wants.
@@ -32,8 +32,14 @@ impl<E: Topics> DeferredWakeups<E> {
     /// Empties the buffer of each [sheddable](crate::Options::sheddable) subscription that has lagged in this publication. It then
     /// resumes from the last batch that it has received.
     pub fn shed_lagged(&mut self) {
+        self.shed_lagged_if(|_| true);
+    }
+
+    /// Like [`shed_lagged`](Self::shed_lagged), for the buffers that `sheds` chooses. It gets the ascending positions of the unread batches
+    /// in each, and runs while that buffer is locked, so it must not use the queue.
+    pub fn shed_lagged_if(&mut self, mut sheds: impl FnMut(&[Position]) -> bool) {
         if let Some(publication) = &mut self.publication {
-            publication.shed_lagged();
+            publication.shed_lagged_if(&mut sheds);
         }
     }
 

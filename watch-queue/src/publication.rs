@@ -159,11 +159,13 @@ impl<E: Topics> Publication<E> {
         }
     }
 
-    /// Does the work of [`DeferredWakeups::shed_lagged`](crate::DeferredWakeups::shed_lagged), after a delivery.
-    pub(crate) fn shed_lagged(&mut self) {
+    /// Does the work of [`DeferredWakeups::shed_lagged_if`](crate::DeferredWakeups::shed_lagged_if), after a delivery.
+    pub(crate) fn shed_lagged_if(&mut self, sheds: &mut dyn FnMut(&[Position]) -> bool) {
         for subscription in self.ended.iter().filter(|it| it.is_sheddable) {
             subscription.with_buffer(|buffer| {
-                if let Some(RecvError::Lagged { resume_from }) = buffer.end_reason() {
+                if let Some(RecvError::Lagged { resume_from }) = buffer.end_reason()
+                    && sheds(&buffer.unread().collect::<Vec<_>>())
+                {
                     buffer.shed_through(resume_from, &mut self.deferred.batches);
                 }
             });

@@ -180,6 +180,7 @@ impl<S: Schema> StoreState<S> {
     fn tell_watchers(&self, after: &mut AfterStep<'_, S>, unread_bytes_max: Option<usize>) {
         let _running = Running::of(&*self.versions);
         let mut note = None::<Note>;
+        let first = after.deliveries.len();
         for news in after.effects.news.drain(..) {
             after.reached = Some(news.version);
             if let Some(bytes_max) = unread_bytes_max {
@@ -193,24 +194,22 @@ impl<S: Schema> StoreState<S> {
                 self.watchers.deliver(at, news.events)
             };
             match delivered {
-                Ok(mut delivery) => {
-                    // No later commit would count for such a watch, so the limit would never free its buffer.
-                    if unread_bytes_max.is_some() {
-                        delivery.shed_lagged();
-                    }
-                    after.deliveries.push(delivery);
-                }
+                Ok(delivery) => after.deliveries.push(delivery),
                 // A closed store has no watchers.
                 Err(PublishError::Closed) => {}
                 Err(error) => unreachable!("versions ascend: {error}"),
             }
             note = Some(match note {
-                None => (at..=at, news.bytes),
-                Some((earlier, bytes)) => (*earlier.start()..=at, bytes + news.bytes),
+                None => Note::new(at..=at, news.bytes),
+                Some(earlier) => Note::new(*earlier.at.start()..=at, earlier.bytes + news.bytes),
             });
         }
         if let Some((bytes_max, note)) = unread_bytes_max.zip(note) {
-            let buffers = &mut BuffersOf(&self.watchers, &mut after.deliveries);
+            let buffers = &mut BuffersOf {
+                queue: &self.watchers,
+                delivered: first..after.deliveries.len(),
+                deferred: &mut after.deliveries,
+            };
             lock(&self.unread).note(note, buffers, bytes_max);
         }
     }
@@ -233,9 +232,13 @@ impl<S: Schema> StoreState<S> {
     pub(crate) fn unread_bytes(&self) -> usize {
         let (mut notes, lent) = lock(&self.unread).copy();
         let mut after = self.after_step();
-        let buffers = &mut BuffersOf(&self.watchers, &mut after.deliveries);
+        let buffers = &mut BuffersOf {
+            queue: &self.watchers,
+            deferred: &mut after.deliveries,
+            delivered: 0..0,
+        };
         retain_unread(&mut notes, buffers);
-        lent + notes.iter().map(|(_, bytes)| bytes).sum::<usize>()
+        lent + notes.iter().map(|note| note.bytes).sum::<usize>()
     }
 
     pub(crate) fn committed_version(&self) -> Version {

@@ -4,9 +4,10 @@
 //! receiving cheap. Instead, this module notes each commit, and looks into the buffers only when the notes exceed the limit.
 //!
 //! A group of transactions that commit together is one note, because no task of a watcher runs in between. The largest note does not
-//! count, so neither such a group nor a restore ends a watch. A watch that has lagged keeps nothing.
+//! count, so neither such a group nor a restore ends a watch. No later commit would free the buffer of a watch that has lagged, so
+//! the buffers of those watches must be within the limit with all their notes.
 
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use watch_queue::{DeferredWakeups, Position, Queue, Topics};
 
@@ -20,13 +21,31 @@ pub(crate) const UNREAD_BYTES_MAX: usize = 96 << 20;
 const NOTES_MAX: usize = 1 << 16;
 
 /// The positions of a commit, and the size of its objects.
-pub(crate) type Note = (RangeInclusive<Position>, usize);
+#[derive(Clone)]
+pub(crate) struct Note {
+    pub(crate) at: RangeInclusive<Position>,
+    pub(crate) bytes: usize,
+    /// Whether a watch that has lagged was allowed to keep it.
+    is_kept: bool,
+}
+
+impl Note {
+    pub(crate) const fn new(at: RangeInclusive<Position>, bytes: usize) -> Self {
+        Self {
+            at,
+            bytes,
+            is_kept: false,
+        }
+    }
+}
 
 /// The commits that watchers may not have read, oldest first.
 #[derive(Default)]
 pub(crate) struct Unread {
     notes: Vec<Note>,
     size: Size,
+    /// The size of the notes that are kept.
+    kept: usize,
     /// The number of notes that the last look has left.
     confirmed: usize,
     /// They may take half of the limit, and the buffers get the rest.
@@ -56,30 +75,43 @@ pub(crate) trait Buffers {
 
     /// Like [`Queue::shed_through`].
     fn shed_through(&mut self, position: Position);
+
+    /// Like [`DeferredWakeups::shed_lagged_if`], for the deliveries of the last commit.
+    fn shed_lagged_if(&mut self, sheds: &mut dyn FnMut(&[Position]) -> bool);
 }
 
-/// The buffers of a queue, and a list for what must be dropped after all locks are released.
-pub(crate) struct BuffersOf<'a, E: Topics>(
-    pub(crate) &'a Queue<E>,
-    pub(crate) &'a mut SmallList<DeferredWakeups<E>>,
-);
+/// The buffers of a queue.
+pub(crate) struct BuffersOf<'a, E: Topics> {
+    pub(crate) queue: &'a Queue<E>,
+    /// What must be dropped after all locks are released.
+    pub(crate) deferred: &'a mut SmallList<DeferredWakeups<E>>,
+    /// The places of the last commit's deliveries in that list.
+    pub(crate) delivered: Range<usize>,
+}
 
 impl<E: Topics> Buffers for BuffersOf<'_, E> {
     fn visit(&mut self, visit: &mut dyn FnMut(Position)) {
-        self.1.push(self.0.visit_sheddable(visit));
+        self.deferred.push(self.queue.visit_sheddable(visit));
     }
 
     fn shed_through(&mut self, position: Position) {
-        self.1.push(self.0.shed_through(position));
+        self.deferred.push(self.queue.shed_through(position));
+    }
+
+    fn shed_lagged_if(&mut self, sheds: &mut dyn FnMut(&[Position]) -> bool) {
+        for delivery in &mut self.deferred[self.delivered.clone()] {
+            delivery.shed_lagged_if(&mut *sheds);
+        }
     }
 }
 
 impl Unread {
-    /// Notes a delivered commit, and ends the watches that exceed the limit.
+    /// Notes a delivered commit, and empties the buffers that exceed the limit.
     pub(crate) fn note(&mut self, note: Note, watchers: &mut dyn Buffers, bytes_max: usize) {
         let bytes_max = bytes_max.saturating_sub(self.loans.bytes());
-        self.size.add(note.1);
+        self.size.add(note.bytes);
         self.notes.push(note);
+        self.limit_lagged(watchers, bytes_max);
         if !self.size.exceeds(bytes_max) && self.notes.len() < self.confirmed + NOTES_MAX {
             return;
         }
@@ -87,15 +119,54 @@ impl Unread {
         self.recount();
         // An eighth stays free, so that the next look is not due at once.
         let mut size = Size::default();
-        let too_old = self.notes.iter().rposition(|(_, bytes)| {
-            size.add(*bytes);
+        let too_old = self.notes.iter().rposition(|note| {
+            size.add(note.bytes);
             size.exceeds(bytes_max - bytes_max / 8)
         });
         if let Some(too_old) = too_old {
-            watchers.shed_through(*self.notes[too_old].0.end());
+            watchers.shed_through(*self.notes[too_old].at.end());
             self.notes.drain(..=too_old);
             self.recount();
         }
+    }
+
+    /// Empties each buffer that has just lagged, unless it fits beside those that have lagged before.
+    fn limit_lagged(&mut self, watchers: &mut dyn Buffers, bytes_max: usize) {
+        let mut needs_look = false;
+        watchers.shed_lagged_if(&mut |unread| {
+            let places = self.places_of(unread);
+            let bytes: usize = places.iter().map(|at| self.notes[*at].bytes).sum();
+            needs_look |= bytes <= bytes_max && !self.keep(&places, bytes_max);
+            bytes > bytes_max
+        });
+        if needs_look {
+            // The earlier ones may have been read by now.
+            retain_unread(&mut self.notes, watchers);
+            self.recount();
+            watchers.shed_lagged_if(&mut |unread| !self.keep(&self.places_of(unread), bytes_max));
+        }
+    }
+
+    /// Returns the places of the notes that have these ascending positions.
+    fn places_of(&self, unread: &[Position]) -> Vec<usize> {
+        let places = unread.iter().filter_map(|at| place_of(&self.notes, *at));
+        let mut places: Vec<_> = places.collect();
+        places.dedup();
+        places
+    }
+
+    /// Marks notes as kept, and returns true, if the limit allows that.
+    fn keep(&mut self, places: &[usize], bytes_max: usize) -> bool {
+        let notes = places.iter().map(|at| &self.notes[*at]);
+        let more: usize = notes.filter(|it| !it.is_kept).map(|it| it.bytes).sum();
+        if self.kept + more > bytes_max {
+            return false;
+        }
+        self.kept += more;
+        for at in places {
+            self.notes[*at].is_kept = true;
+        }
+        true
     }
 
     /// Returns the notes, and the size of the loans.
@@ -104,9 +175,10 @@ impl Unread {
     }
 
     fn recount(&mut self) {
-        (self.size, self.confirmed) = (Size::default(), self.notes.len());
-        for (_, bytes) in &self.notes {
-            self.size.add(*bytes);
+        (self.size, self.kept, self.confirmed) = (Size::default(), 0, self.notes.len());
+        for note in &self.notes {
+            self.size.add(note.bytes);
+            self.kept += if note.is_kept { note.bytes } else { 0 };
         }
     }
 }
@@ -115,11 +187,16 @@ impl Unread {
 pub(crate) fn retain_unread(notes: &mut Vec<Note>, watchers: &mut dyn Buffers) {
     let mut is_unread = vec![false; notes.len()];
     watchers.visit(&mut |unread| {
-        let found = notes.partition_point(|(at, _)| *at.end() < unread);
-        if let Some((at, _)) = notes.get(found) {
-            is_unread[found] |= at.contains(&unread);
+        if let Some(found) = place_of(notes, unread) {
+            is_unread[found] = true;
         }
     });
     let mut is_unread = is_unread.into_iter();
     notes.retain(|_| is_unread.next() == Some(true));
+}
+
+/// Returns `None` for a commit from before the quota.
+fn place_of(notes: &[Note], position: Position) -> Option<usize> {
+    let found = notes.partition_point(|note| *note.at.end() < position);
+    notes.get(found)?.at.contains(&position).then_some(found)
 }

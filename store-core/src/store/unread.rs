@@ -15,8 +15,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// commit together count as one. The largest one does not count, so a restore ends no watch.
     ///
     /// Above seven eighths of the limit, the watches with the oldest unread transactions may end with
-    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), however little they keep themselves. A watch that has lagged, for this reason or
-    /// because its buffer was full, loses its buffer. `follow` continues from the history in memory, or with a snapshot. A watch
+    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged), however little they keep themselves. They lose their buffers. A watch whose
+    /// buffer is full lags, too, but first delivers that buffer. It loses it only if the buffers of all lagged watches would exceed the
+    /// limit, for which the largest transaction does count. `follow` continues from the history in memory, or with a snapshot. A watch
     /// [with a capacity of its own](crate::Watch::with_capacity) is exempt.
     ///
     /// Choose at least twice [`in_flight_bytes_max`](crate::StoreOptions::in_flight_bytes_max), because that much can commit in a burst.

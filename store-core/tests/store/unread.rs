@@ -188,6 +188,51 @@ fn a_watch_that_has_lagged_keeps_nothing_of_a_restore() {
     assert_eq!(stalled.try_recv().err(), Some(lag));
 }
 
+/// With a quota, it lost all its changes, and the history was then too short to resume.
+#[test]
+fn a_full_buffer_within_the_limit_is_delivered() {
+    let store = Store::<Notes>::new(Loopback::new()).unwrap();
+    store.set_quota(Some(32 << 20));
+    let mut follow = store.follow(Watch::object::<Note>(&0));
+    follow.recv().unwrap();
+    let mut observed = Observed {
+        store,
+        objects: Vec::new(),
+    };
+    let mut versions = Vec::new();
+    for _ in 0..1_030 {
+        versions.push(observed.write(0, 1));
+        (1..11).for_each(|id| _ = observed.write(id, 1));
+    }
+    for version in versions {
+        let next = follow.recv().unwrap();
+        assert!(matches!(next, Followed::Changes(it) if it.version() == version));
+    }
+}
+
+/// Each buffer has one transaction, so none is exempt as the largest.
+#[test]
+fn lagged_watches_keep_their_buffers_while_these_fit_together() {
+    let mut observed = Observed::in_memory();
+    let mut lag = |id, bytes| {
+        let watch = Watch::object::<Note>(&id).with_capacity(1);
+        let watches = [(); 2].map(|()| observed.store.watch(watch.clone().limited_in_bytes()));
+        observed.write(id, bytes);
+        observed.write(id, 0);
+        watches
+    };
+    let has_buffers =
+        |watches: [Subscription<Notes>; 2]| watches.map(|mut it| it.try_recv().is_ok());
+    let first = lag(1, 150 * KIB);
+    let too_large = lag(2, 60 * KIB);
+    let small = lag(3, 10 * KIB);
+    assert_eq!(has_buffers(too_large), [false; 2]);
+    assert_eq!(has_buffers(first), [true; 2]);
+    // The first ones have been read, which makes room.
+    assert_eq!(has_buffers(lag(4, 100 * KIB)), [true; 2]);
+    assert_eq!(has_buffers(small), [true; 2]);
+}
+
 /// The task of a watcher cannot run between them.
 #[test]
 fn transactions_that_commit_together_count_as_one() {

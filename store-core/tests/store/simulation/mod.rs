@@ -15,7 +15,7 @@
 //! - a watcher receives exactly the changes that match, even if the log lacks old objects, or it gets an error;
 //! - a watcher passes no matching change unless a merged batch says so, and receives one for every installed state;
 //! - every store knows the size of its state, and its quota refuses exactly the transactions that grow beyond it ([`quota`]);
-//! - with a quota, stalled watchers together keep no more than their limit, and none lags within it ([`stalled`]);
+//! - with a quota, stalled watchers together keep no more than their limit, and none loses its buffer within it ([`stalled`]);
 //! - every call gets an answer.
 //!
 //! `SIMULATION_SEED` is the first seed, and `SIMULATION_SEEDS` the number of seeds; `cargo xtask verify` sets them.

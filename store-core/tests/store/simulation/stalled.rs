@@ -18,8 +18,7 @@ pub(crate) const UNREAD_BYTES_MAX: usize = 1_500;
 /// The stalled watchers of one member, since it last started or was without a quota.
 #[derive(Default)]
 pub(crate) struct Stalled {
-    /// Each watch, and its capacity if that is small.
-    watches: Vec<(Subscription<Runner>, Option<usize>)>,
+    watches: Vec<Subscription<Runner>>,
     /// The member's version after each step. Transactions that commit together are within one step.
     steps: Vec<Version>,
 }
@@ -29,7 +28,7 @@ impl Stalled {
         if store.stats().quota.is_some() {
             let small = |capacity| watch_of(scope).with_capacity(capacity).limited_in_bytes();
             let watch = capacity.map_or_else(|| watch_of(scope), small);
-            self.watches.push((store.watch(watch), capacity));
+            self.watches.push(store.watch(watch));
         }
     }
 
@@ -37,36 +36,44 @@ impl Stalled {
         self.steps.push(version);
     }
 
-    /// Reads all watches, and checks what they have kept, and why they have lagged.
+    /// Reads all watches, and checks what they have kept, and why they have lost a buffer.
     pub(crate) fn read(&mut self, history: &History, report: &Report) {
-        let (mut unread, now) = (BTreeMap::new(), self.steps.last().copied());
-        self.watches.retain_mut(|(watch, capacity)| {
-            let mut buffered = 0;
+        let now = self.steps.last().copied().unwrap_or_default();
+        let written_after = |version: Version| {
+            let later = version.get() + 1..=now.get();
+            let later = later.filter_map(|version| history.at(Version::new(version)));
+            // A deleted object counts twice.
+            later.map(|past| 2 * bytes(&past.events)).sum::<usize>()
+        };
+        let mut unread = BTreeMap::new();
+        let mut of_lagged = BTreeMap::new();
+        let mut losers = Vec::new();
+        self.watches.retain_mut(|watch| {
+            let mut buffer = BTreeMap::new();
             let end = loop {
                 match watch.try_recv() {
-                    Ok(batch) => {
-                        let size = unread.entry(batch.version()).or_insert(0);
-                        buffered += 1;
-                        *size = bytes(batch.events()).max(*size);
-                    }
+                    Ok(batch) => _ = buffer.insert(batch.version(), bytes(batch.events())),
                     Err(end) => break end,
                 }
             };
+            add_largest(&mut unread, &buffer);
             if let NoBatch::Ended(WatchEnd::Lagged { resume_from }) = end {
-                let missed = resume_from.get() + 1..=now.unwrap_or_default().get();
-                let missed = missed.filter_map(|version| history.at(Version::new(version)));
-                let was_full = capacity.is_some_and(|capacity| missed.clone().count() > capacity);
-                // A deleted object counts twice.
-                let missed: usize = missed.map(|past| 2 * bytes(&past.events)).sum();
-                if missed < UNREAD_BYTES_MAX / 8 * 7 && !was_full {
-                    report.note(format!("a watcher lags, only {missed} bytes behind"));
-                }
-                if buffered > 0 {
-                    report.note(format!("a lagged watcher has kept {buffered} batches"));
-                }
+                add_largest(&mut of_lagged, &buffer);
+                losers.extend(buffer.is_empty().then_some(resume_from));
             }
             end == NoBatch::Empty
         });
+        // The limit needs a buffer only if the transactions since the oldest unread one exceed it.
+        let before_unread = unread.keys().map(|it| Version::new(it.get() - 1));
+        let oldest = before_unread.chain(losers.iter().copied()).min();
+        let written = oldest.map_or(0, written_after);
+        if !losers.is_empty() && written < UNREAD_BYTES_MAX / 8 * 7 {
+            report.note(format!("a watcher has lost its buffer for {written} bytes"));
+        }
+        let kept: usize = of_lagged.values().sum();
+        if kept > UNREAD_BYTES_MAX {
+            report.note(format!("lagged watchers have kept {kept} bytes"));
+        }
         let mut steps = BTreeMap::new();
         for (version, bytes) in unread {
             let step = self.steps.partition_point(|end| *end < version);
@@ -76,6 +83,14 @@ impl Stalled {
         if kept > UNREAD_BYTES_MAX {
             report.note(format!("stalled watchers have kept {kept} bytes"));
         }
+    }
+}
+
+/// Adds the transactions of a buffer. One that several buffers have counts with the largest part of it.
+fn add_largest(all: &mut BTreeMap<Version, usize>, buffer: &BTreeMap<Version, usize>) {
+    for (version, bytes) in buffer {
+        let size = all.entry(*version).or_insert(0);
+        *size = (*bytes).max(*size);
     }
 }
 

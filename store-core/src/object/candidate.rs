@@ -1,6 +1,7 @@
 //! An object of any table, while a query checks it.
 
 use std::any::Any;
+use std::mem;
 use std::ops::Range;
 
 use smallvec::SmallVec;
@@ -25,10 +26,21 @@ pub(crate) struct Candidate<'a> {
     pub(super) object: &'a dyn Any,
     /// The first set has the keys so far. A filter needs none.
     sets: Option<KeySets>,
-    /// The indexes whose keys are known, each with their positions in the set.
-    known: SmallVec<[(Option<usize>, Range<usize>); 4]>,
+    known: KnownKeys,
     /// The number of lists and filters that have checked the object.
     pub(crate) checks: usize,
+}
+
+/// The indexes whose keys are known, each with their positions in the set.
+type KnownKeys = SmallVec<[(Option<usize>, Range<usize>); 4]>;
+
+/// A second object of the same table, whose keys one [`Candidate`] keeps beside its own.
+pub(crate) struct Second<'a>(&'a dyn Any, KnownKeys);
+
+impl<'a> Second<'a> {
+    pub(crate) fn new(object: &'a dyn Any) -> Self {
+        Self(object, SmallVec::new())
+    }
 }
 
 impl<'a> Candidate<'a> {
@@ -43,21 +55,32 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    /// Goes on with another object of the same table.
-    pub(crate) fn replace(&mut self, object: &'a dyn Any) -> &mut Self {
-        self.object = object;
-        self.known.clear();
-        self
+    /// Lets `check` see the second object in place of this one.
+    pub(crate) fn as_second<T>(
+        &mut self,
+        second: &mut Second<'a>,
+        check: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        self.exchange(second);
+        let result = check(self);
+        self.exchange(second);
+        result
+    }
+
+    const fn exchange(&mut self, second: &mut Second<'a>) {
+        mem::swap(&mut self.object, &mut second.0);
+        mem::swap(&mut self.known, &mut second.1);
     }
 
     /// Returns the keys of the object, in the order in which the function of the index lists them.
     #[inline]
     pub(crate) fn keys(&mut self, index: Option<usize>) -> impl ExactSizeIterator<Item = &[u8]> {
+        let is_first = self.sets.is_none();
         let (set, _) = self.sets.get_or_insert_with(KeySets::lend).both();
         let known = self.known.iter().find(|(other, _)| *other == index);
         let positions = known.map(|(_, positions)| positions.clone());
         let positions = positions.unwrap_or_else(|| {
-            if self.known.is_empty() {
+            if is_first {
                 set.fill(|_| {});
             }
             let first = set.len();

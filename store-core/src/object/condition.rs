@@ -74,6 +74,14 @@ impl Condition {
         Some(Guard { index, spans })
     }
 
+    /// Passes the guards of each operand of an *or*, or else those of the whole condition.
+    pub(crate) fn for_each_alternative<'a>(&'a self, visit: &mut dyn FnMut(Guards<'a>)) {
+        match self {
+            Self::Or(any, _) => any.iter().for_each(|it| it.for_each_alternative(visit)),
+            _ => visit(self.guards()),
+        }
+    }
+
     fn guards(&self) -> Guards<'_> {
         match self {
             Self::And(all) => all.iter().filter_map(Self::guard).collect(),

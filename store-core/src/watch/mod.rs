@@ -1,6 +1,7 @@
 //! Watches: which events a subscription receives.
 
 pub(crate) mod matching;
+mod predicate;
 pub(crate) mod result_change;
 mod selection;
 #[cfg(feature = "stream")]
@@ -8,20 +9,19 @@ pub(crate) mod stream;
 pub(crate) mod subscription;
 
 use std::fmt;
-use std::sync::Arc;
+use std::marker::PhantomData;
+use std::sync::{Arc, OnceLock};
 
 use watch_queue::{Options, Queue, Subscriber, TopicSet};
 
-use crate::object::candidate::Candidate;
 use crate::object::condition::Condition;
 use crate::object::query::Query;
 use crate::schema::Schema;
-use crate::schema::event::{Change, Event};
+use crate::schema::event::Event;
 use crate::schema::kind::Kind;
 use crate::watch::matching::{Known, Match};
+use crate::watch::predicate::{Accept, AnyOf, Filtered, OfQuery, ask};
 use crate::watch::selection::Selection;
-
-type Accept<S> = Arc<dyn Fn(&Event<S>, Known) -> Match + Send + Sync>;
 
 /// A past transaction has a change of which the store cannot tell whether it matches a watch.
 pub(crate) struct CannotTell;
@@ -49,7 +49,7 @@ pub(crate) struct CannotTell;
 /// that tries this panics, and its watch ends with [`WatchEnd::Panicked`](crate::WatchEnd::Panicked).
 pub struct Watch<S: Schema> {
     selection: Selection,
-    accept: Option<Accept<S>>,
+    accept: Accept<S>,
     bookmarks_every: Option<u32>,
     capacity: Option<usize>,
     is_limited_in_bytes: bool,
@@ -103,31 +103,20 @@ impl<S: Schema> Watch<S> {
     pub fn query<O: Kind<S>>(query: Query<O>) -> Self {
         let selection = Selection::of(O::ORDINAL, O::table(), &query.plan);
         let condition = Condition::of(O::table(), &query.plan, query.filters());
-        let accept = move |event: &Event<S>, known| {
-            let Some(change) = event.of::<O>() else {
-                return Match::No;
-            };
-            let new = &mut Candidate::new(O::table(), &**change.object());
-            match change {
-                _ if known == Known::Key => Match::by_key(&condition, new),
-                _ if condition.matches(new) => Match::Yes,
-                Change::Updated { old: Some(old), .. } => {
-                    condition.matches(new.replace(&**old)).into()
-                }
-                Change::Updated { old: None, .. } => Match::by_key(&condition, new),
-                Change::Created(_) | Change::Deleted(_) => Match::No,
-            }
-        };
+        let accept = OfQuery::<O>(condition, PhantomData);
         Self::of(selection, Some(Arc::new(accept)))
     }
 
     /// Matches every change that any of these watches matches. Each event is received once.
     ///
     /// The result has the most frequent bookmarks and the largest capacity that any of the watches has, including the default.
+    ///
+    /// # Complexity
+    /// Like [`Query::any_of`]: a change is looked up among the keys and ranges of the watches, and only those are checked that it meets.
     #[must_use]
     pub fn any_of(watches: impl IntoIterator<Item = Self>) -> Self {
         let mut selection = Selection::NOTHING;
-        let mut accepts: Vec<Option<Accept<S>>> = Vec::new();
+        let mut accepts = Vec::new();
         let (mut bookmarks_every, mut capacity, mut is_limited_in_bytes) = (None, None, true);
         for watch in watches {
             is_limited_in_bytes &= watch.is_limited_in_bytes;
@@ -143,12 +132,9 @@ impl<S: Schema> Watch<S> {
             selection.add(watch.selection);
             accepts.push(watch.accept);
         }
-        let accept = move |event: &Event<S>, known| {
-            Match::any(
-                accepts
-                    .iter()
-                    .map(|accept| ask(accept.as_ref(), event, known)),
-            )
+        let accept = AnyOf {
+            operands: accepts,
+            list: OnceLock::new(),
         };
         Self {
             bookmarks_every,
@@ -181,17 +167,9 @@ impl<S: Schema> Watch<S> {
         self.and(move |event| accept(event).into())
     }
 
-    /// Adds a condition. It sees no tombstones, and no events that the earlier conditions refuse.
     fn and(mut self, then: impl Fn(&Event<S>) -> Match + Send + Sync + 'static) -> Self {
         self.selection.is_exact = false;
-        let first = self.accept.take();
-        self.accept = Some(Arc::new(move |event, known| {
-            match (ask(first.as_ref(), event, known), known) {
-                (Match::No, _) => Match::No,
-                (_, Known::Key) => Match::Unknown,
-                (first, Known::Object) => first.min(then(event)),
-            }
-        }));
+        self.accept = Some(Arc::new(Filtered(self.accept.take(), then)));
         self
     }
 
@@ -234,7 +212,7 @@ impl<S: Schema> Watch<S> {
         self.is_limited_in_bytes
     }
 
-    const fn of(selection: Selection, accept: Option<Accept<S>>) -> Self {
+    const fn of(selection: Selection, accept: Accept<S>) -> Self {
         Self {
             selection,
             accept,
@@ -246,10 +224,10 @@ impl<S: Schema> Watch<S> {
 
     /// Returns the matching events of a past transaction.
     pub(crate) fn select(&self, events: &Arc<[Event<S>]>) -> Result<Arc<[Event<S>]>, CannotTell> {
-        let Some(accept) = &self.accept else {
+        if self.accept.is_none() {
             return Ok(Arc::clone(events));
-        };
-        let select = |event: &Event<S>| match accept(event, Known::Object) {
+        }
+        let select = |event: &Event<S>| match ask(&self.accept, event, Known::Object) {
             Match::No => None,
             Match::Unknown => Some(Err(CannotTell)),
             Match::Yes => Some(Ok(event.clone())),
@@ -259,7 +237,7 @@ impl<S: Schema> Watch<S> {
 
     /// Whether the watch may want the deletion of an object of which only the tombstone is known.
     pub(crate) fn may_want_tombstone(&self, deletion: &Event<S>) -> bool {
-        ask(self.accept.as_ref(), deletion, Known::Key) != Match::No
+        ask(&self.accept, deletion, Known::Key) != Match::No
     }
 
     /// Whether the watch has bookmarks.
@@ -279,8 +257,9 @@ impl<S: Schema> Watch<S> {
         if let Some(commits) = self.bookmarks_every {
             options = options.bookmarks_every(commits);
         }
-        if let Some(accept) = self.accept.filter(|_| !self.selection.is_exact) {
-            options = options.filter(move |event| accept(event, Known::Object) == Match::Yes);
+        if self.accept.is_some() && !self.selection.is_exact {
+            let accept = self.accept;
+            options = options.filter(move |event| ask(&accept, event, Known::Object) == Match::Yes);
         }
         match self.selection.selectors {
             None => queue.subscribe(TopicSet::Everything, options),
@@ -309,9 +288,4 @@ impl<S: Schema> fmt::Debug for Watch<S> {
             .field("bookmarks_every", &self.bookmarks_every)
             .finish_non_exhaustive()
     }
-}
-
-/// Returns whether an event matches a condition. `None` accepts every event.
-fn ask<S: Schema>(accept: Option<&Accept<S>>, event: &Event<S>, known: Known) -> Match {
-    accept.map_or(Match::Yes, |accept| accept(event, known))
 }

@@ -4,6 +4,7 @@ mod bounds_and_lists;
 mod checks;
 mod grouping;
 mod owned_rows;
+mod watch_lists;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;

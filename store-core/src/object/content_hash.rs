@@ -4,7 +4,6 @@
 //! field has the same hashes, except beside a flattened field, where it is the entry of a map. Members of different releases compare the
 //! results, so they must never change.
 
-use std::any::type_name;
 use std::fmt::Error;
 
 use serde::ser::{
@@ -12,7 +11,7 @@ use serde::ser::{
     SerializeTupleStruct, SerializeTupleVariant, Serializer,
 };
 
-use crate::object::messagepack::has_no_order;
+use crate::object::messagepack::hash_order::List;
 use crate::object::{fnv, purpose};
 
 type Hashed<T = u128> = Result<T, Error>;
@@ -171,9 +170,9 @@ impl Serializer for Hasher {
         Ok(Parts::of_variant(variant))
     }
 
-    /// Each digest decodes a stowed value anew, which gives a `HashSet` in it another order. So that order must not count.
+    /// Each digest decodes a stowed value anew, which gives a hash collection in it another order. So that order must not count.
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Hashed {
-        let is_unordered = purpose::is_within_stowed() && has_no_order(type_name::<I>());
+        let is_unordered = purpose::is_within_stowed() && List::of::<I>().has_random_order();
         let mut hash = 0;
         for item in items {
             let item = item.serialize(Self)?;

@@ -14,6 +14,7 @@
 
 pub(crate) mod extension;
 mod flattened;
+pub(super) mod hash_order;
 pub mod readable;
 mod style;
 mod survival;
@@ -24,7 +25,6 @@ use proposer::DecodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub(super) use self::style::has_no_order;
 use self::style::{Form, Style};
 pub use self::survival::{check_decoded, encode_message};
 pub(super) use self::survival::{encode_canonical, encode_sorted};
@@ -37,9 +37,9 @@ pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
 #[doc(hidden)]
 pub use crate::object::plain::{NotPlain, Plain, Probe};
-#[doc(hidden)]
-pub use crate::object::purpose::decoding;
 use crate::object::purpose::storing;
+#[doc(hidden)]
+pub use crate::object::purpose::{comparing, decoding};
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 

@@ -27,8 +27,10 @@ pub(crate) enum Purpose {
     Storing,
     /// Like `Storing`, but a value that can be decoded shows its content, as a plain field does.
     Hashing,
-    /// Like `Storing`, but each value shows bytes that depend only on its content.
+    /// Like `Storing`, but two values show the same bytes only if they are equal.
     Comparing,
+    /// Like `Comparing`, and the same stored bytes always show the same bytes. Some unequal values then do so, too.
+    Digesting,
     /// Like `Storing`, but each value is decoded and stowed again.
     Renewing,
     /// Like `Storing`, and each value says that it exists.
@@ -65,6 +67,15 @@ pub(super) fn is_within_stowed() -> bool {
 #[inline]
 pub fn decoding<R>(work: impl FnOnce() -> R) -> R {
     with(Purpose::Decoding, work)
+}
+
+/// Runs an encoder or a hash of an object, in which each stowed value counts as it does for `==`.
+#[cfg_attr(
+    not(feature = "derive"),
+    expect(unreachable_pub, reason = "only `messagepack` exports it")
+)]
+pub fn comparing<R>(work: impl FnOnce() -> R) -> R {
+    with(Purpose::Comparing, work)
 }
 
 /// Runs one of the store's own serializers.

@@ -36,7 +36,7 @@ use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
 pub struct Stowed<T> {
     content: Content<T>,
     /// [`forms::canonical`], because `PartialEq` and `Hash` have no bounds on `T`.
-    canonical: fn(&[u8]) -> Vec<u8>,
+    canonical: fn(&[u8], Purpose) -> Vec<u8>,
 }
 
 enum Content<T> {
@@ -122,8 +122,8 @@ impl<T> Stowed<T> {
         }
     }
 
-    fn canonical(&self) -> Vec<u8> {
-        (self.canonical)(self.bytes())
+    fn canonical(&self, purpose: Purpose) -> Vec<u8> {
+        (self.canonical)(self.bytes(), purpose)
     }
 }
 
@@ -168,7 +168,8 @@ impl<T> Clone for Stowed<T> {
 
 impl<T> PartialEq for Stowed<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.bytes() == other.bytes() || self.canonical() == other.canonical()
+        self.bytes() == other.bytes()
+            || self.canonical(Purpose::Comparing) == other.canonical(Purpose::Comparing)
     }
 }
 
@@ -176,7 +177,7 @@ impl<T> Eq for Stowed<T> {}
 
 impl<T> Hash for Stowed<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.canonical().hash(state);
+        self.canonical(Purpose::Digesting).hash(state);
     }
 }
 

@@ -149,7 +149,7 @@ fn hash_change<S: Schema>(event: &Event<S>, form: &mut Vec<u8>) -> Option<u128> 
 /// Returns the hash of an object and its kind. `form` is a buffer.
 fn hash_object<S: Schema>(object: &S::Any, form: &mut Vec<u8>) -> u128 {
     let kind = kind_of::<S>(object);
-    let encode = |form| purpose::with(Purpose::Comparing, || (kind.encode)(object, form));
+    let encode = |form| purpose::with(Purpose::Digesting, || (kind.encode)(object, form));
     form.clear();
     if let Some(number) = S::DIGEST_ORDER
         .iter()

@@ -21,6 +21,7 @@ mod extension;
 mod failure;
 mod follower;
 mod groups;
+mod hash_collections;
 mod indexes;
 mod isolation;
 mod job_table;

@@ -1,7 +1,7 @@
 //! Recognizes a touch: an update that changes only the version and times of its object.
 
 use store_core::Object;
-use store_core::messagepack::{decoding, with_stack_for};
+use store_core::messagepack::{comparing, decoding, with_stack_for};
 
 use crate::failure::caught;
 
@@ -18,8 +18,12 @@ pub(super) fn is_touch<O: Object>(old: &O, new: &O) -> bool {
         // A `HashMap` has another order in each copy. The hash ignores that order, but takes all empty values for equal.
         before.sort_unstable();
         after.sort_unstable();
-        let hash = old.content_hash();
-        Ok(before == after && hash.is_some() && hash == copy.content_hash())
+        // This decodes the stowed values, so it comes last.
+        let has_same_content = || match old.content_hash() {
+            Some(hash) => Some(hash) == copy.content_hash(),
+            None => encoding(old) == encoding(&copy),
+        };
+        Ok(before == after && comparing(has_same_content))
     };
     caught(|| with_stack_for(&bytes, compare)).unwrap_or(false)
 }

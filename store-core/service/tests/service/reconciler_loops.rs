@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use proposer::Loopback;
 use proposer::testing::for_each_seed;
-use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Query, Store, schema};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use store_core::{Meta, Object, Query, Store, Stowed, schema};
 use store_service::{Next, Reconciler, ReconcilerStatus};
 use tokio::time::{Instant, sleep};
 
@@ -21,6 +21,7 @@ struct Site {
     disk: u32,
     notes: [String; 3],
     labels: Labels,
+    status: Stowed<Status>,
 }
 
 /// Each copy has another order.
@@ -66,6 +67,46 @@ async fn storing_an_unchanged_status_does_not_spin() {
     let status = noting(&store());
     sleep(MINUTE).await;
     assert!((10..=11).contains(&status.stats().runs), "{status:?}");
+}
+
+/// Serializes the entries as pairs, so that each stowed copy has other bytes.
+fn as_pairs<S: Serializer>(map: &HashMap<u32, u32>, out: S) -> Result<S::Ok, S::Error> {
+    out.collect_seq(map.iter())
+}
+
+fn from_pairs<'de, D: Deserializer<'de>>(from: D) -> Result<HashMap<u32, u32>, D::Error> {
+    Ok(Vec::deserialize(from)?.into_iter().collect())
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Status(
+    #[serde(serialize_with = "as_pairs", deserialize_with = "from_pairs")] HashMap<u32, u32>,
+);
+
+/// Regression: a stowed status counted with its bytes, so each run caused the next one.
+#[tokio::test(start_paused = true)]
+async fn a_stowed_status_counts_as_changed_only_if_it_is_not_equal() {
+    for (step, expected) in [(0, 10..=12), (1, 5_000..=6_000)] {
+        let store = store();
+        let reconciler = Reconciler::new(&store, Query::<Site>::all());
+        let status = reconciler.status();
+        let runs = status.clone();
+        let task = tokio::spawn(reconciler.run(move |_| {
+            // Each status has the same bytes, in another order.
+            let first = u32::try_from(runs.stats().runs * step % 12).unwrap();
+            let entries = (0..12).map(|key| (key, (first + key) % 12));
+            let stowed = Stowed::new(&Status(entries.collect())).unwrap();
+            let store = store.clone();
+            async move {
+                sleep(Duration::from_millis(10)).await;
+                store.update(|tx| tx.modify::<Site>("shop", |it| it.status = stowed.clone()))?;
+                Ok(Next::Done)
+            }
+        }));
+        sleep(MINUTE).await;
+        task.abort();
+        assert!(expected.contains(&status.stats().runs), "{status:?}");
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]

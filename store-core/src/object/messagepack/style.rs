@@ -1,6 +1,5 @@
 //! Changes how a value presents itself to the encoder. It writes no bytes itself.
 
-use std::any::type_name;
 use std::cell::Cell;
 
 use serde::ser::{
@@ -9,6 +8,7 @@ use serde::ser::{
 };
 
 use super::flattened;
+use super::hash_order::List;
 use crate::object::nesting::DEPTH_MAX;
 
 /// Maximum number of levels in a shallow style. `serde_json` reads no more. A style takes more stack than the plain encoder, so a deeper
@@ -34,6 +34,7 @@ enum Order {
     Sorted,
     WhollySorted,
     Canonical,
+    Digested,
 }
 
 /// How to encode a value.
@@ -103,10 +104,18 @@ impl Style {
         }
     }
 
-    /// Also marks all other maps.
+    /// Also marks all other maps, and sorts each list whose order is no part of the value.
     pub(super) fn canonical() -> Self {
         Self {
             order: Order::Canonical,
+            ..Self::new(Form::Compact)
+        }
+    }
+
+    /// Also sorts the lists whose order is random, but may be a part of the value.
+    pub(super) fn digested() -> Self {
+        Self {
+            order: Order::Digested,
             ..Self::new(Form::Compact)
         }
     }
@@ -135,14 +144,14 @@ impl Style {
         self.form
     }
 
-    /// Whether to sort a collection. serde presents a set like a list, so only the name of the type tells them apart.
-    ///
-    /// A collection with another name keeps its order. A retry of its command may then be refused, but is never applied twice.
-    fn sorts<C>(&self) -> bool {
+    /// Whether to sort a collection. One that is not recognized keeps its order. A retry of its command may then be refused, but is never
+    /// applied twice.
+    fn sorts(&self, list: List) -> bool {
         match self.order {
             Order::Given => false,
-            Order::Sorted | Order::WhollySorted => is_hashed(type_name::<C>()),
-            Order::Canonical => has_no_order(type_name::<C>()),
+            Order::Sorted | Order::WhollySorted => list.is_collection(),
+            Order::Canonical => list.is_unordered(),
+            Order::Digested => list.has_random_order(),
         }
     }
 
@@ -234,9 +243,10 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
     #[inline]
     fn serialize_map(self, len: Option<usize>) -> Result<Self::SerializeMap, S::Error> {
         let (place, order) = (self.place.within(), self.place.style.order);
-        let len = len.filter(|_| order != Order::Canonical);
+        let marks_all = matches!(order, Order::Canonical | Order::Digested);
+        let len = len.filter(|_| !marks_all);
         let mut inner = self.inner.serialize_map(len)?;
-        if len.is_none() && matches!(order, Order::WhollySorted | Order::Canonical) {
+        if marks_all || (len.is_none() && order == Order::WhollySorted) {
             place.style.has_marked.set(true);
             inner.serialize_entry(&flattened::MARK, &())?;
         }
@@ -325,7 +335,7 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result<S::Ok, S::Error> {
         let (style, items) = (self.place.style, items.into_iter());
         let mut list = self.serialize_seq(exact_len(&items))?;
-        if style.sorts::<I>() {
+        if style.sorts(List::of::<I>()) {
             let items: Vec<_> = items.collect();
             for at in style.order(items.iter()).map_err(S::Error::custom)? {
                 SerializeSeq::serialize_element(&mut list, &items[at])?;
@@ -344,7 +354,7 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
     ) -> Result<S::Ok, S::Error> {
         let (style, entries) = (self.place.style, entries.into_iter());
         let mut map = self.serialize_map(exact_len(&entries))?;
-        if style.sorts::<I>() {
+        if style.sorts(List::of::<I>()) {
             let entries: Vec<_> = entries.collect();
             let keys = entries.iter().map(|(key, _)| key);
             for at in style.order(keys).map_err(S::Error::custom)? {
@@ -385,20 +395,6 @@ parts! {
     SerializeMap { serialize_key() serialize_value() }
     SerializeStruct { serialize_field(name) }
     SerializeStructVariant { serialize_field(name) }
-}
-
-/// Like [`is_hashed`], and also for the mapped items of a `HashSet`, as `serde_as` presents them.
-///
-/// Only for hashing and comparing. Sorting stored items could separate them from another list that a program writes in the same order.
-pub(in crate::object) fn has_no_order(type_name: &str) -> bool {
-    let source = type_name.strip_prefix("core::iter::adapters::map::Map<");
-    let is_of_set = |it: &str| it.starts_with("std::collections::hash::set::Iter<");
-    is_hashed(type_name) || is_of_set(source.unwrap_or(type_name))
-}
-
-fn is_hashed(type_name: &str) -> bool {
-    let (outer, _) = type_name.split_once('<').unwrap_or_default();
-    matches!(outer.rsplit("::").next(), Some("HashSet" | "HashMap"))
 }
 
 fn ascending(encoded: &[Vec<u8>]) -> Vec<usize> {

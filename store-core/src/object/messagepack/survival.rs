@@ -11,6 +11,7 @@ use super::style::{Form, Style};
 use super::{decode, deep_bytes, flattened, measure, write_named};
 use crate::object::error::RuleError;
 use crate::object::nesting::{READABLE, with_stack_for};
+use crate::object::purpose::{self, Purpose};
 use crate::object::{distance, with_buffer};
 
 const REMEDY: &str = "one of its values, such as an address, does not survive the compact encoding; add `#[object(readable)]` before \
@@ -55,10 +56,14 @@ pub(in crate::object) fn encode_sorted<T: Serialize + DeserializeOwned + Send>(
     encode_in(value, Style::wholly_sorted)
 }
 
-/// Encodes a value with the entries of every map sorted. The result is only for comparing values.
+/// Encodes a value with the entries of every map sorted. The result is only for comparing or digesting values, as the purpose says.
 pub(in crate::object) fn encode_canonical(value: &impl Serialize) -> Result<Vec<u8>, RuleError> {
     let mut bytes = Vec::new();
-    write(value, &Style::canonical(), &mut bytes)?;
+    let style = match purpose::current() {
+        Purpose::Digesting => Style::digested(),
+        _ => Style::canonical(),
+    };
+    write(value, &style, &mut bytes)?;
     Ok(flattened::sorted(&bytes))
 }
 

@@ -33,7 +33,9 @@ impl<T: Serialize + DeserializeOwned + Send> Serialize for Stowed<T> {
                     return context.run(|| value.serialize(out));
                 }
             }
-            Purpose::Comparing => return Extension(&canonical::<T>(bytes)).serialize(out),
+            purpose @ (Purpose::Comparing | Purpose::Digesting) => {
+                return Extension(&canonical::<T>(bytes, purpose)).serialize(out);
+            }
             Purpose::Renewing => match self.renewed() {
                 Ok(renewed) => {
                     purpose::report(Ok(renewed.bytes() != &**bytes));
@@ -69,10 +71,13 @@ fn open<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<(Context, T), Decode
 }
 
 /// Returns bytes that depend only on the decoded value. Bytes that cannot be decoded are equal only to themselves.
-pub(super) fn canonical<T: Serialize + DeserializeOwned + Send>(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn canonical<T: Serialize + DeserializeOwned + Send>(
+    bytes: &[u8],
+    purpose: Purpose,
+) -> Vec<u8> {
     let encoded = caught(|| {
         let (context, value) = open::<T>(bytes)?;
-        Ok(context.run(|| purpose::with(Purpose::Comparing, || encode_canonical(&value)))?)
+        Ok(context.run(|| purpose::with(purpose, || encode_canonical(&value)))?)
     });
     encoded.unwrap_or_else(|_| [&[READABLE], bytes].concat())
 }

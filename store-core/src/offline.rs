@@ -48,7 +48,7 @@ pub fn build<S: Schema>(
     position: LogPosition,
     kinds: &[Vec<S::Any>],
 ) -> Result<Snapshot<S>, String> {
-    let tables = Tables::filled_despite_conflicts(kinds)?;
+    let tables = Tables::filled_despite_conflicts(kinds, position.version)?;
     Ok(Snapshot::new(Arc::new(Root { position, tables })))
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use proposer::{LogPosition, Proposal};
 
+use crate::object::caught::indexing;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::tables::Tables;
@@ -51,7 +52,7 @@ impl<S: Schema> AppliedRun<S> {
     /// the store is still opening: no user code can reach it then.
     ///
     /// # Errors
-    /// If a table rejects a change. The tables then have the same objects as before. During a recovery, a conflict relaxes the table's
+    /// If a table rejects a change, or its code panics. The tables then have the same objects as before. During a recovery, a conflict relaxes the table's
     /// unique indexes instead.
     pub(crate) fn add(
         &mut self,
@@ -62,7 +63,9 @@ impl<S: Schema> AppliedRun<S> {
         tables.plans.clear();
         let changes = proposal.payload.events_mut();
         for at in 0..changes.len() {
-            if let Err(what) = apply(tables, &mut changes[at], recovering) {
+            let table = kind_of::<S>(changes[at].object()).table();
+            let apply = &mut || apply(tables, &mut changes[at], recovering);
+            if let Err(what) = indexing(table, proposal.id.version, apply) {
                 for change in changes[..at].iter().rev() {
                     undo(tables, change);
                 }

@@ -215,7 +215,7 @@ fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
 }
 
 /// Builds the tables from the objects of each kind.
-type Fill<S> = fn(&[Vec<<S as Schema>::Any>]) -> Result<Tables<S>, String>;
+type Fill<S> = fn(&[Vec<<S as Schema>::Any>], Version) -> Result<Tables<S>, String>;
 
 /// Reads a saved state.
 ///
@@ -258,7 +258,7 @@ pub(crate) fn load<S: Schema>(
             return Err(damaged(start, "its second section lacks objects"));
         }
     }
-    let mut tables = fill(&loaded.kinds).map_err(RestoreError::Object)?;
+    let mut tables = fill(&loaded.kinds, position.version).map_err(RestoreError::Object)?;
     tables.originals = loaded.originals;
     tell(Progress {
         objects,

@@ -4,7 +4,10 @@ use std::any::Any;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+use proposer::Version;
+
 use crate::engine::Table;
+use crate::object::caught::indexing;
 use crate::object::key::KeyBuf;
 use crate::object::key_range::KeyRange;
 use crate::object::{Object, key_text};
@@ -164,20 +167,23 @@ impl<S: Schema> Tables<S> {
         Self::from_list(&list)
     }
 
-    /// Builds tables from objects. `objects` has one list per kind, in the order of the kinds.
+    /// Builds tables from the objects of a version. `objects` has one list per kind, in the order of the kinds.
     ///
     /// # Errors
-    /// If two objects of a table conflict.
-    pub(crate) fn filled(objects: &[Vec<S::Any>]) -> Result<Self, String> {
-        Self::fill(objects, |kind, all| (kind.fill_table)(all))
+    /// If two objects of a table conflict, or an index function panics.
+    pub(crate) fn filled(objects: &[Vec<S::Any>], version: Version) -> Result<Self, String> {
+        Self::fill(objects, version, |kind, all| (kind.fill_table)(all))
     }
 
     /// Like [`Tables::filled`], but the unique indexes of a table with a conflict are relaxed.
     ///
     /// # Errors
     /// If two objects of a table have the same primary key, or a key is too long.
-    pub(crate) fn filled_despite_conflicts(objects: &[Vec<S::Any>]) -> Result<Self, String> {
-        Self::fill(objects, |kind, all| {
+    pub(crate) fn filled_despite_conflicts(
+        objects: &[Vec<S::Any>],
+        version: Version,
+    ) -> Result<Self, String> {
+        Self::fill(objects, version, |kind, all| {
             (kind.fill_table)(all).or_else(|_| (kind.fill_relaxed)(all))
         })
     }
@@ -192,10 +198,11 @@ impl<S: Schema> Tables<S> {
             .try_for_each(|kind| (kind.enforce_unique)(self))
     }
 
-    fn fill(objects: &[Vec<S::Any>], fill: Fill<S>) -> Result<Self, String> {
+    fn fill(objects: &[Vec<S::Any>], version: Version, fill: Fill<S>) -> Result<Self, String> {
         let mut list = Vec::new();
         for (ordinal, kind) in S::kinds().iter().enumerate() {
-            list.push(fill(kind, &objects[ordinal])?);
+            let fill = &mut || fill(kind, &objects[ordinal]);
+            list.push(indexing(kind.table(), version, fill)?);
         }
         Ok(Self::from_list(&list))
     }

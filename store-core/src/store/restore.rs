@@ -163,7 +163,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         for object in objects {
             kinds[object.ordinal()].push(as_logged::<S>(&object)?);
         }
-        let tables = Tables::filled(&kinds).map_err(RestoreError::Object)?;
+        let tables = Tables::filled(&kinds, version).map_err(RestoreError::Object)?;
         let origin = LogPosition {
             version,
             ..LogPosition::default()

@@ -34,6 +34,7 @@ mod model;
 mod own_proposer;
 mod packed_history;
 mod pages;
+mod panicking_index;
 mod pipeline;
 mod plain_and_stowed;
 mod queries;

@@ -136,7 +136,7 @@ impl<S: Schema> StoreState<S> {
     /// Lets a run change the tables in place, if the store is opening. Until the run is committed under the returned lock, the committed
     /// state then has no tables. Only the log can read such a store, and [`StoreState::whole_snapshot`] waits for that lock.
     ///
-    /// User code cannot reach the store, so it may run under the lock. If it panics, the tables are lost, and each later read panics, too.
+    /// User code cannot reach the store, so it may run under the lock.
     fn lend_tables<'a>(
         &'a self,
         run: &mut AppliedRun<S>,

@@ -73,6 +73,9 @@ mod tail;
 pub mod threads;
 
 #[doc(hidden)]
+pub mod pem;
+
+#[doc(hidden)]
 pub mod ahead;
 
 mod calling_thread;

@@ -112,7 +112,7 @@ impl Tls {
         let mut config = match self.identity.as_ref().filter(|_| is_used) {
             None => builder.with_no_client_auth(),
             Some((chain, file)) => {
-                let key = PrivateKeyDer::from_pem_file(file);
+                let key = PrivateKeyDer::from_pem_slice(&read_pem("sslkey", file.as_ref())?);
                 let key = key.map_err(|error| unusable("sslkey", file.as_ref(), error))?;
                 builder
                     .with_client_auth_cert(read_certificates("sslcert", chain.as_ref())?, key)
@@ -149,8 +149,14 @@ fn unusable(setting: &str, file: &Path, error: impl Display) -> Trouble {
     Trouble::settings(format!("cannot use {file} as `{setting}`: {error}"))
 }
 
+fn read_pem(setting: &str, file: &Path) -> Result<Vec<u8>> {
+    let text = std::fs::read(file).map_err(|error| unusable(setting, file, error))?;
+    Ok(proposer::pem::without_marks(&text))
+}
+
 fn read_certificates(setting: &str, file: &Path) -> Result<Vec<CertificateDer<'static>>> {
-    let read = CertificateDer::pem_file_iter(file).and_then(Iterator::collect);
+    let text = read_pem(setting, file)?;
+    let read: std::result::Result<_, _> = CertificateDer::pem_slice_iter(&text).collect();
     let listed: Vec<_> = read.map_err(|error| unusable(setting, file, error))?;
     if listed.is_empty() {
         return Err(unusable(setting, file, "it has no certificate in PEM"));

@@ -187,6 +187,13 @@ fn the_settings_of_tls_mean_what_they_mean_to_libpq() {
         ("db.test", query, Some("certificate")),
         ("one.db.test", "sslmode=require", Some("client certificate")),
     ]);
+
+    // An editor of Windows begins each file with a byte order mark.
+    for name in ["server.crt", "client.crt", "server.key"] {
+        let text = std::fs::read_to_string(site.server.dir().join(name)).unwrap();
+        site.server.write(&format!("marked-{name}"), &format!("\u{feff}{text}"));
+    }
+    check(&site, &[("one.db.test", &query.replace("=./", "=./marked-"), None)]);
     assert_refused(proposer_postgres::Database::new(&(site.url() + "?sslcert=a"), "s"), Settings, "both");
 }
 

@@ -87,7 +87,7 @@ impl Authority {
             self.issuer.key().public_key_raw(),
             fs::read(file).unwrap_or_default(),
         );
-        let roots: Vec<_> = CertificateDer::pem_slice_iter(&text)
+        let roots: Vec<_> = CertificateDer::pem_slice_iter(&proposer::pem::without_marks(&text))
             .map_while(Result::ok)
             .collect();
         roots.len() > 1

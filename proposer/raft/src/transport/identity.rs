@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 use std::{fmt, io};
 
+use proposer::pem::without_marks;
 use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
@@ -74,7 +75,7 @@ impl Settings {
         let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
         let chain = certificates(&identity.certificate)
             .map_err(about(Part::Certificate, of_certificate))?;
-        let key = PrivateKeyDer::from_pem_slice(&identity.key)
+        let key = PrivateKeyDer::from_pem_slice(&without_marks(&identity.key))
             .map_err(about(Part::Key, "the key is not an unencrypted key in PEM"))?;
         let key = provider.key_provider.load_private_key(key);
         let key = key.map_err(about(
@@ -162,7 +163,7 @@ pub(super) fn check_name(
 
 /// Returns at least one certificate.
 fn certificates(pem: &[u8]) -> io::Result<Vec<CertificateDer<'static>>> {
-    let all: Vec<_> = CertificateDer::pem_slice_iter(pem)
+    let all: Vec<_> = CertificateDer::pem_slice_iter(&without_marks(pem))
         .collect::<Result<_, _>>()
         .map_err(invalid)?;
     if all.is_empty() {

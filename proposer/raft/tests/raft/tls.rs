@@ -70,6 +70,27 @@ fn members_replicate_over_tls() {
     cluster.assert_agreement(last);
 }
 
+/// The second certificate of such a bundle was left out without a word.
+#[test]
+fn files_may_begin_with_a_byte_order_mark() {
+    let (other, authority) = (Authority::new(), Authority::new());
+    let marked = |text: &str| format!("\u{feff}{text}");
+    let params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    let key = KeyPair::generate().unwrap();
+    let identity = Identity {
+        certificate: marked(&params.signed_by(&key, &authority.issuer).unwrap().pem()).into(),
+        key: marked(&key.serialize_pem()).into(),
+        authority: (marked(&other.certificate) + &marked(&authority.certificate)).into(),
+        name: None,
+    };
+    let tls = Tls::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), None, &identity).unwrap();
+    let cluster = in_memory(0, RaftOptions::default());
+    let first = start(&cluster, ONE, &authority);
+    let second = cluster.restart_with(TWO, |member| member.transport(tls).join());
+    let added = first.raft.add_member(TWO, &*second.unwrap().address);
+    added.wait().unwrap();
+}
+
 #[test]
 fn a_member_listens_at_another_address_than_the_listed_one() {
     const OUTSIDE: &str = "192.0.2.1:7100";

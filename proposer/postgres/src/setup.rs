@@ -16,7 +16,7 @@ use crate::trouble::{Result, Trouble};
 
 const KEY_PURPOSE: &str = "data-key";
 const EXIST: &str = "the log's tables exist already; start the service to keep their state. To go back to a backup, which gives up all \
-    later writes, restore it in the running service, or create the tables in another schema";
+    later writes, run `restore` beside the running service, or create the tables in another schema";
 
 /// What a start does before it reads the log.
 pub(crate) enum Origin {

@@ -9,9 +9,10 @@ use tokio_postgres::error::SqlState;
 
 pub(crate) type Result<T = ()> = std::result::Result<T, Trouble>;
 
-const NO_TABLES: &str = "the log's tables are not there. Check the host, the database and the schema, because a wrong one looks like \
-    this. If the tables are lost, create them from a backup, which gives up all later writes. Create empty tables only if the service \
-    has never existed";
+/// A running instance ends as soon as it finds other tables, so this step must come before all others.
+const RESCUE: &str = "Each instance that still runs may have the only copy of the newest writes, so first save its state with `backup --allow-stale`";
+const IF_MISSING: &str = "Check the host, the database and the schema, because a wrong one looks like this. If the log is lost, create it \
+    from the newest backup, which gives up all later writes. Create an empty log only if the service has never existed";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Trouble {
@@ -37,12 +38,15 @@ impl Trouble {
         Self::new(DatabaseProblem::Incompatible, what)
     }
 
+    /// Reports that the database lacks data, or has older data. Each such trouble must be made here.
+    pub(crate) fn loss(problem: DatabaseProblem, what: impl fmt::Display, then: &str) -> Self {
+        Self::new(problem, format!("{what}. {RESCUE}. {then}"))
+    }
+
     pub(crate) fn damaged(what: impl fmt::Display) -> Self {
-        let what = format!(
-            "{what}. Do not change the tables, and do not restart the instances that still run: save a backup from one of them, and create \
-             the tables from it in another schema. If none runs, use the newest backup, which gives up all later writes"
-        );
-        Self::new(DatabaseProblem::Damaged, what)
+        let then = "Do not change the tables, and do not restart those instances. Create the log from that backup in another schema. If \
+            no instance runs, use the newest backup, which gives up all later writes";
+        Self::loss(DatabaseProblem::Damaged, what, then)
     }
 
     pub(crate) fn timeout(after: Duration) -> Self {
@@ -75,10 +79,15 @@ impl From<tokio_postgres::Error> for Trouble {
         };
         let code = refusal.code();
         if [SqlState::UNDEFINED_TABLE, SqlState::INVALID_SCHEMA_NAME].contains(code) {
-            return Self::new(DatabaseProblem::NoTables, NO_TABLES);
+            let what = "the log's tables are not there";
+            return Self::loss(DatabaseProblem::NoTables, what, IF_MISSING);
         }
         // Without the detail, which may quote a row.
-        Self::unavailable(format!("{} (SQLSTATE {})", refusal.message(), code.code()))
+        let what = format!("{} (SQLSTATE {})", refusal.message(), code.code());
+        if [SqlState::UNDEFINED_FUNCTION, SqlState::INVALID_CATALOG_NAME].contains(code) {
+            return Self::loss(DatabaseProblem::Unavailable, what, IF_MISSING);
+        }
+        Self::unavailable(what)
     }
 }
 

@@ -4,7 +4,9 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Instant;
 
 use proposer::erased::Proposal;
-use proposer::{AbortReason, Applied, Change, LogPosition, Outcome, RestoreError, Term};
+use proposer::{
+    AbortReason, Applied, Change, DatabaseProblem, LogPosition, Outcome, RestoreError, Term,
+};
 
 use super::Driver;
 use crate::checkpoint::Checkpoint;
@@ -199,11 +201,13 @@ impl Driver<'_> {
         {
             return trouble;
         }
-        Trouble::incompatible(format!(
-            "the database has gone back in time, and lacks writes that this instance has up to version {version}. They last only as \
-             long as this process: if it keeps running, save a backup from it with `--allow-stale`. A restart continues with the state in \
-             the database"
-        ))
+        Trouble::loss(
+            DatabaseProblem::Incompatible,
+            format_args!(
+                "the database has gone back in time, and lacks writes that this instance has up to version {version}"
+            ),
+            "They last only as long as such a process. A restart continues with the state in the database",
+        )
     }
 
     /// Tells the replica that it no longer leads.

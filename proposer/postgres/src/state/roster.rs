@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use proposer::erased::PayloadType;
-use proposer::{ClusterStats, MemberStats, Peer, Term};
+use proposer::{ClusterStats, DatabaseProblem, MemberStats, Peer, Term};
 use tokio_postgres::Row;
 
 use crate::connection::{Statement, statement};
@@ -108,9 +108,14 @@ impl Roster {
 
     /// Takes the answer to a heartbeat, and returns the row with the head.
     pub(super) fn hear<'a>(&mut self, sent: Instant, rows: &'a [Row]) -> Result<&'a Row> {
-        let head = rows.first();
-        let head =
-            head.ok_or_else(|| Trouble::unavailable("the tables lack the head of this service"))?;
+        let head = rows.first().ok_or_else(|| {
+            let then = "Then check whether somebody has emptied or replaced them";
+            Trouble::loss(
+                DatabaseProblem::Unavailable,
+                "the tables lack the head of this service",
+                then,
+            )
+        })?;
         // Both threads send heartbeats, so an older answer may arrive later.
         if sent < self.listed_at {
             return Ok(head);

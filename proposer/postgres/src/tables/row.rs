@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 use std::mem;
 
+use proposer::DatabaseProblem;
 use proposer::Version;
 use tokio_postgres::Row;
 
@@ -137,9 +138,10 @@ impl Head {
             )));
         }
         if row.try_get::<_, i64>("service")? != seal.service {
-            return Err(Trouble::incompatible(
-                "the tables were replaced by those of another service. If that is a mistake, save a backup from this instance before it \
-                 stops, with `--allow-stale`. Otherwise restart it, which gives up its state",
+            return Err(Trouble::loss(
+                DatabaseProblem::Incompatible,
+                "the tables were replaced by those of another service",
+                "A restart gives up that state, and continues with those tables",
             ));
         }
         // A standby may lag, so it proves neither that a state is the newest, nor that rows are lost.
@@ -160,8 +162,10 @@ impl Head {
 }
 
 pub(crate) fn incomplete() -> Trouble {
-    Trouble::unavailable(
-        "a table of the log is empty; wait until its dump is restored, or create the tables from a backup in another schema",
+    Trouble::loss(
+        DatabaseProblem::Unavailable,
+        "a table of the log is empty",
+        "Then wait until its dump is restored, or create the log from a backup in another schema",
     )
 }
 

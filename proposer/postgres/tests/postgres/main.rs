@@ -1,6 +1,7 @@
 //! Tests with real servers. They are one program, so that generic code is compiled once.
 #![cfg(unix)]
 
+mod advice;
 mod checkpoints;
 mod conformance;
 mod faults;

@@ -301,7 +301,7 @@ fn damage_is_named_and_changes_nothing() {
         (
             "update statehouse_head set checkpoint_parts = 1".into(),
             Damaged,
-            "save a backup from one of them",
+            "first save its state with `backup --allow-stale`",
         ),
         (
             "update statehouse_head set checkpoint = null".into(),

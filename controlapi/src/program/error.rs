@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use control_core::Refusal;
@@ -13,11 +13,15 @@ use controlapi_manager::join::JoinError;
 use controlapi_manager::tls::TlsError;
 use controlapi_server::remote::RemoteError;
 use controlapi_server::socket::BindError;
-use proposer::StartError;
-use proposer::log::{ADVICE, SALVAGE_ADVICE};
+use proposer::log::ADVICE;
+use proposer::{RestoreError, StartError};
 use store_core::TransactionError;
 
 pub(super) const WRONG_KEY: &str = "the unlock key is wrong; a manager that was down while the key was rotated needs the previous one";
+
+/// Follows the library's advice for a damaged journal, which names a function.
+const SALVAGE: &str =
+    ". For this server, move the state directory aside, and run `stated restore` with its new path";
 
 /// Why the server could not start, or stopped with an error.
 #[derive(Debug, thiserror::Error)]
@@ -202,13 +206,25 @@ pub enum RunError {
     Serve(#[source] io::Error),
 }
 
+/// Returns the error of a journal's start. A damaged member has two of the same variants, and must not be salvaged.
+pub(super) fn of_journal(path: &Path, mut source: StartError) -> RunError {
+    if let StartError::Incomplete { what, .. }
+    | StartError::Restore {
+        source: RestoreError::Damaged { what, .. },
+        ..
+    } = &mut source
+    {
+        what.push_str(SALVAGE);
+    }
+    let path = path.to_owned();
+    RunError::State { path, source }
+}
+
 /// Returns what to do about an error, if its own text does not say so.
 fn advice(error: &StartError) -> &'static str {
     match error {
         StartError::Locked { .. } => "; stop it, or choose another directory with --state-dir",
-        _ if error.to_string().contains(SALVAGE_ADVICE) => {
-            ". For this server, move the state directory aside, and run `stated restore` with its new path"
-        }
+        StartError::Damaged { .. } | StartError::Tampered { .. } => SALVAGE,
         _ => "",
     }
 }

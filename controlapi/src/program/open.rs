@@ -24,7 +24,7 @@ use controlapi_manager::transport::{MemberTransport, WAITING_MAX};
 use controlapi_manager::{Manager, certificate_file};
 use controlapi_server::remote::{Remote, accept_members};
 use proposer::log::Vault;
-use proposer::{Journal, JournalOptions, JournalStats, Key, StartError};
+use proposer::{Journal, JournalOptions, JournalStats, Key};
 use proposer_raft::{Raft, RaftBuilder, RaftOptions, Storage};
 use store_core::{Changes, Query, Read as _, Store, StoreOptions};
 use store_objects::wire::{Node, Shared};
@@ -33,7 +33,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::error::RunError;
+use super::error::{RunError, of_journal};
 use super::identity;
 use super::options::Options;
 use super::settings::Settings;
@@ -332,11 +332,7 @@ pub(super) fn found_cluster(
 }
 
 pub(super) fn journal(vault: &Arc<Vault>, store_options: StoreOptions) -> Result<Opened, RunError> {
-    let state_dir = vault.dir();
-    let failed = |source: StartError| RunError::State {
-        path: state_dir.to_owned(),
-        source,
-    };
+    let failed = |source| of_journal(vault.dir(), source);
     // The store has the recent transactions itself. A second copy would keep deleted objects in memory.
     let options = JournalOptions {
         memory_entries_max: 16,

@@ -148,6 +148,9 @@ async fn a_single_server_is_salvaged_as_its_error_advises() {
     let [state, aside] = ["state", "aside"].map(|name| directory.path().join(name));
     let file = state.join(last_log_file(directory.path()));
     let mut bytes = fs::read(&file).unwrap();
+    fs::remove_file(&file).unwrap();
+    let (_, text) = refused(directory.path(), &[]);
+    assert!(text.contains("run `stated restore`"), "{text}");
     let lost = bytes.windows(4).position(|it| it == b"lost").unwrap();
     bytes[lost] ^= 1;
     fs::write(file, bytes).unwrap();

@@ -10,13 +10,14 @@ use std::sync::Arc;
 
 use proposer::{DecodeError, LogPosition, Replica, RestoreError};
 
-pub use self::inspected::{DroppedFields, FindDropped, Inspection, Recode, load_inspected};
+pub use self::inspected::{dropped_from_first_backup, load_inspected, open_inspected};
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
 use crate::engine::Table;
 use crate::object::key::KeyBuf;
 use crate::object::query::Query;
 use crate::object::{self, Object, fnv, purpose, with_buffer};
+pub use crate::saved::inspection::{DroppedFields, FindDropped, Inspection, Recode};
 use crate::saved::unchecked::Unchecked;
 use crate::schema::changes::Changes;
 use crate::schema::tables::{AnyTable as _, Tables};

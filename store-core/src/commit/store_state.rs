@@ -36,6 +36,7 @@ use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
 use crate::commit::unread::{BuffersOf, Note, Unread, retain_unread};
 use crate::commit::writer_lock::WriterLock;
+use crate::saved::inspection::FirstBackup;
 use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
 use crate::schema::event::Event;
@@ -78,6 +79,8 @@ pub(crate) struct StoreState<S: Schema> {
     /// Changed only under `committing`.
     pub(crate) size: Arc<StateSize>,
     pub(crate) unchecked: Unchecked,
+    /// Only `store-cli` asks for it.
+    pub(crate) first_backup: Option<FirstBackup>,
     /// Cleared under `committing`.
     is_opening: AtomicBool,
     /// Whether the log has yet to deliver what others had committed before its start. Cleared under `committing`.
@@ -110,6 +113,7 @@ impl<S: Schema> StoreState<S> {
             packer: Mutex::new(Packer::new()),
             relay: Arc::default(),
             unchecked,
+            first_backup: None,
             is_opening: AtomicBool::new(true),
             is_catching_up: AtomicBool::new(false),
             options,

@@ -1,77 +1,46 @@
 //! Loads a state, and finds the stored fields that this program drops when it decodes the objects.
 //!
-//! Only the record from which an object of the final state was decoded counts. Tables with an encoding of their own, and records of an
-//! earlier format, are left out, because the program's own code reads them.
+//! Only the record from which an object of the final state was decoded counts.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex};
 use std::{io, mem};
 
 use proposer::erased::{self, Decode, PayloadType};
 use proposer::{
-    AbortReason, Applied, DecodeError, LogPosition, Outcome, Payload, Peer, Proposal, Replica,
-    RestoreError, Term,
+    AbortReason, Applied, DecodeError, LogPosition, Outcome, Payload, Peer, Proposal, Proposer,
+    Replica, RestoreError, StartError, Term,
 };
 
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
 use crate::object::{distance, purpose, with_buffer};
+use crate::saved::inspection::{DroppedFields, FirstBackup, Inspection, counts, lock};
 use crate::schema::changes::Changes;
 use crate::schema::codec::{self, Record};
 use crate::schema::event::Event;
 use crate::schema::{AnyObject as _, Schema, kind_of};
+use crate::store::Store;
+use crate::store::open::open;
 use crate::view::snapshot::Snapshot;
 
-/// Decodes an object and encodes it again. Returns `None` if it cannot be decoded.
-pub type Recode<'a> = &'a dyn Fn(&[u8]) -> Option<Vec<u8>>;
-/// Returns the paths of the fields that an encoded object loses. It gets the stored bytes, and what they become.
-pub type FindDropped = fn(&[u8], &[u8], Recode<'_>) -> BTreeSet<String>;
-/// The number of objects that have each dropped field, by `table.path`.
-pub type DroppedFields = BTreeMap<String, u64>;
-
-/// How to look for dropped fields.
-#[derive(Clone, Copy, Debug)]
-pub struct Inspection {
-    /// Finds them in one object.
-    pub find: FindDropped,
-    /// Whether to look into stowed values, which lose a field only when they are modified.
-    pub includes_stowed: bool,
+/// Like [`Store::with_options`]. If the log begins with a backup, now or later, [`dropped_from_first_backup`] then has the result.
+///
+/// # Errors
+/// Like [`Store::with_options`].
+pub fn open_inspected<S: Schema>(
+    log: impl Proposer<Changes<S>>,
+    options: StoreOptions,
+    inspection: Inspection,
+) -> Result<Store<S>, StartError> {
+    open(log, options, Some(FirstBackup::new(inspection)))
 }
 
-impl Inspection {
-    /// Returns the paths of the fields that an object has lost of its stored bytes, each with the name of the table before it.
-    fn dropped<S: Schema>(self, object: &S::Any, stored: &[u8]) -> BTreeSet<String> {
-        let kind = kind_of::<S>(object);
-        let encode = |object: &S::Any| {
-            let mut bytes = Vec::new();
-            if self.includes_stowed {
-                // A value that cannot be read keeps its bytes.
-                _ = purpose::renewing(|| (kind.encode)(object, &mut bytes));
-            } else {
-                (kind.encode)(object, &mut bytes);
-            }
-            bytes
-        };
-        let kept = encode(object);
-        if distance(&kept, stored) == 0 {
-            return BTreeSet::new();
-        }
-        let recode = |bytes: &[u8]| Some(encode(&(kind.decode)(kind.format, bytes).ok()?));
-        let paths = (self.find)(stored, &kept, &recode).into_iter();
-        paths.map(|it| format!("{}.{it}", kind.table())).collect()
-    }
-
-    /// Like [`Inspection::dropped`], for a record of any table and format.
-    pub(crate) fn dropped_from<S: Schema>(
-        self,
-        object: &S::Any,
-        record: &Record<'_>,
-    ) -> BTreeSet<String> {
-        if !counts::<S>(object, record) {
-            return BTreeSet::new();
-        }
-        self.dropped::<S>(object, record.body)
-    }
+/// Returns the fields that the store has dropped of the backup with which its log has begun.
+#[must_use]
+pub fn dropped_from_first_backup<S: Schema>(store: &Store<S>) -> DroppedFields {
+    let first = store.shared().first_backup.as_ref();
+    first.map(FirstBackup::dropped).unwrap_or_default()
 }
 
 /// Like [`load`](super::load), but also returns the dropped fields. `read` must decode payloads with the function that it gets.
@@ -112,18 +81,8 @@ struct Found {
 /// The changes of a transaction. A change has its stored bytes if its object may have dropped a field of them.
 struct Logged<S: Schema>(Changes<S>, Arc<[Option<Box<[u8]>>]>);
 
-fn lock(found: &Mutex<Found>) -> MutexGuard<'_, Found> {
-    found.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn id_of<S: Schema>(object: &S::Any) -> (usize, Vec<u8>) {
     (object.ordinal(), (kind_of::<S>(object).key)(object))
-}
-
-/// Whether serde has decoded an object straight from its record.
-fn counts<S: Schema>(object: &S::Any, record: &Record<'_>) -> bool {
-    let kind = kind_of::<S>(object);
-    kind.is_derived && record.format == kind.format
 }
 
 /// Whether any inspection may find a dropped field in a record.

@@ -12,6 +12,7 @@
 
 pub(crate) mod check;
 pub(crate) mod digest;
+pub(crate) mod inspection;
 pub(crate) mod loaded;
 pub(crate) mod progress;
 pub(crate) mod unchecked;

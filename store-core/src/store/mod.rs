@@ -1,7 +1,7 @@
 //! The store: transactions over typed tables, committed through a log.
 
 // The documentation of `Store` shows the methods in this order.
-mod open;
+pub(crate) mod open;
 
 pub(crate) mod read;
 

@@ -8,6 +8,7 @@ use proposer::{AbortReason, AnyProposer, Proposer, Replica as _, StartError};
 
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
+use crate::saved::inspection::FirstBackup;
 use crate::schema::changes::Changes;
 use crate::schema::{self, Schema};
 use crate::store::{Inner, Store};
@@ -32,7 +33,7 @@ impl<S: Schema> Store<S> {
         proposer: impl Proposer<Changes<S>>,
         options: StoreOptions,
     ) -> Result<Self, StartError> {
-        Inner::open(AnyProposer::new(proposer), options).map(Self::of)
+        open(proposer, options, None)
     }
 }
 
@@ -48,13 +49,24 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 }
 
+pub(crate) fn open<S: Schema>(
+    proposer: impl Proposer<Changes<S>>,
+    options: StoreOptions,
+    first_backup: Option<FirstBackup>,
+) -> Result<Store<S>, StartError> {
+    Inner::open(AnyProposer::new(proposer), options, first_backup).map(Store::of)
+}
+
 impl<S: Schema> Inner<S> {
     fn open(
         proposer: AnyProposer<Changes<S>>,
         options: StoreOptions,
+        first_backup: Option<FirstBackup>,
     ) -> Result<Arc<Self>, StartError> {
         schema::check::<S>().map_err(StartError::Schema)?;
-        let shared = Arc::new(StoreState::new(options));
+        let mut state = StoreState::new(options);
+        state.first_backup = first_backup;
+        let shared = Arc::new(state);
         proposer.start(Arc::clone(&shared) as Arc<dyn proposer::Replica<Changes<S>>>)?;
         let inner = Arc::new(Self {
             shared,

@@ -1,15 +1,15 @@
 //! Replaces the state of a running store with a saved one.
 
 use std::io::Read;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 
 use proposer::{AbortReason, Key, LogPosition, Payload as _, Proposer, RestoreError, Version};
 
 use crate::commit::options::greatest_number;
 use crate::commit::quota::Intake;
 use crate::object::error::TransactionError;
-use crate::offline::{DroppedFields, Inspection};
 use crate::saved::check::{as_logged, read_backup};
+use crate::saved::inspection::{DroppedFields, Inspection};
 use crate::saved::progress::{Progress, Tell};
 use crate::saved::too_large;
 use crate::schema::changes::Changes;
@@ -21,9 +21,6 @@ use crate::store::restore_error::RestoreStateError;
 use crate::view::read::Read as _;
 use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::sync::{Mutex, lock};
-
-/// A restore counts this many dropped fields at most. A path may contain the key of a map, so each object could add others.
-const DROPPED_PATHS_MAX: usize = 1_000;
 
 /// # Restoring
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
@@ -92,17 +89,12 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         inspection: Inspection,
         confirm: &mut dyn FnMut(&Snapshot<S>, &DroppedFields) -> bool,
     ) -> Result<Option<Version>, RestoreStateError> {
-        let dropped = Mutex::new(DroppedFields::new());
-        let inspect = |object: &S::Any, record: &Record<'_>| {
-            for path in inspection.dropped_from::<S>(object, record) {
-                let mut dropped = lock(&dropped);
-                if dropped.len() < DROPPED_PATHS_MAX || dropped.contains_key(&path) {
-                    *dropped.entry(path).or_default() += 1;
-                }
-            }
-        };
+        let dropped = std::sync::Mutex::default();
+        let inspect =
+            |object: &S::Any, record: &Record<'_>| inspection.count::<S>(object, record, &dropped);
         let saved = Arc::new(self.read_saved(from, key, &inspect, &mut |_| {})?);
-        let is_confirmed = confirm(&Snapshot::new(Arc::clone(&saved)), &lock(&dropped));
+        let dropped = dropped.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let is_confirmed = confirm(&Snapshot::new(Arc::clone(&saved)), &dropped);
         is_confirmed.then(|| self.restore_saved(&saved)).transpose()
     }
 

@@ -227,7 +227,7 @@ impl<S: Schema> Watch<S> {
         if self.accept.is_none() {
             return Ok(Arc::clone(events));
         }
-        let select = |event: &Event<S>| match ask(&self.accept, event, Known::Object) {
+        let select = |event: &Event<S>| match ask(self.accept.as_deref(), event, Known::Object) {
             Match::No => None,
             Match::Unknown => Some(Err(CannotTell)),
             Match::Yes => Some(Ok(event.clone())),
@@ -237,7 +237,7 @@ impl<S: Schema> Watch<S> {
 
     /// Whether the watch may want the deletion of an object of which only the tombstone is known.
     pub(crate) fn may_want_tombstone(&self, deletion: &Event<S>) -> bool {
-        ask(&self.accept, deletion, Known::Key) != Match::No
+        ask(self.accept.as_deref(), deletion, Known::Key) != Match::No
     }
 
     /// Whether the watch has bookmarks.
@@ -257,9 +257,9 @@ impl<S: Schema> Watch<S> {
         if let Some(commits) = self.bookmarks_every {
             options = options.bookmarks_every(commits);
         }
-        if self.accept.is_some() && !self.selection.is_exact {
-            let accept = self.accept;
-            options = options.filter(move |event| ask(&accept, event, Known::Object) == Match::Yes);
+        if let Some(accept) = self.accept.filter(|_| !self.selection.is_exact) {
+            options = options
+                .filter(move |event| ask(Some(&*accept), event, Known::Object) == Match::Yes);
         }
         match self.selection.selectors {
             None => queue.subscribe(TopicSet::Everything, options),

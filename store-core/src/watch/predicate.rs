@@ -106,12 +106,12 @@ impl<S: Schema> Predicate<S> for AnyOf<S> {
     }
 }
 
-fn parts<S: Schema>(predicate: &Accept<S>) -> Option<Parts<'_, S>> {
-    Some(predicate.as_ref()?.parts())
-}
-
 /// Returns whether an event matches a predicate.
-pub(super) fn ask<S: Schema>(predicate: &Accept<S>, event: &Event<S>, known: Known) -> Match {
+pub(super) fn ask<S: Schema>(
+    predicate: Option<&dyn Predicate<S>>,
+    event: &Event<S>,
+    known: Known,
+) -> Match {
     let mut subject = Subject {
         event,
         known,
@@ -122,19 +122,21 @@ pub(super) fn ask<S: Schema>(predicate: &Accept<S>, event: &Event<S>, known: Kno
 }
 
 impl<'a, S: Schema> Subject<'a, S> {
-    fn ask(&mut self, predicate: &Accept<S>) -> Match {
-        match parts(predicate) {
+    fn ask(&mut self, predicate: Option<&dyn Predicate<S>>) -> Match {
+        match predicate.map(Predicate::parts) {
             None => Match::Yes,
             Some(Parts::Query(table, condition)) => self.ask_query(&table, condition),
-            Some(Parts::Filtered(first, filter)) => match (self.ask(first), self.known) {
-                (Match::No, _) => Match::No,
-                (_, Known::Key) => Match::Unknown,
-                (first, Known::Object) => first.min(filter(self.event)),
-            },
+            Some(Parts::Filtered(first, filter)) => {
+                match (self.ask(first.as_deref()), self.known) {
+                    (Match::No, _) => Match::No,
+                    (_, Known::Key) => Match::Unknown,
+                    (first, Known::Object) => first.min(filter(self.event)),
+                }
+            }
             Some(Parts::AnyOf(any)) => {
                 let list = any.list.get_or_init(|| Box::new(List::of(&any.operands)));
                 let found = self.operands_in(list).into_iter();
-                Match::any(found.map(|at| self.ask(&list.operands[at])))
+                Match::any(found.map(|at| self.ask(list.operands[at].as_deref())))
             }
         }
     }
@@ -199,7 +201,7 @@ impl<S: Schema> List<S> {
         let mut operands = Vec::new();
         let mut rest: Vec<_> = given.iter().rev().collect();
         while let Some(operand) = rest.pop() {
-            match parts(operand) {
+            match operand.as_deref().map(Predicate::parts) {
                 Some(Parts::AnyOf(nested)) => rest.extend(nested.operands.iter().rev()),
                 _ => operands.push(operand.clone()),
             }
@@ -209,7 +211,7 @@ impl<S: Schema> List<S> {
         for (number, operand) in operands.iter().enumerate() {
             let mut rest = vec![operand];
             while let Some(part) = rest.pop() {
-                match parts(part) {
+                match part.as_deref().map(Predicate::parts) {
                     None => unguarded.push(number),
                     Some(Parts::Filtered(first, _)) => rest.push(first),
                     Some(Parts::AnyOf(nested)) => rest.extend(&nested.operands),

@@ -149,8 +149,17 @@ impl<S: Schema> StoreState<S> {
         &self,
         from: &mut dyn std::io::Read,
     ) -> Result<FirstState, RestoreError> {
-        let (origin, tables) =
-            saved::load::<S>(from, &mut |_| {}, &|it, _| Ok(Some(it)), Tables::filled)?;
+        let inspector = self.first_backup.as_ref();
+        if let Some(inspector) = inspector {
+            inspector.begin();
+        }
+        let keep: Keep<'_, S> = &|object, record| {
+            if let Some((inspector, record)) = inspector.zip(record) {
+                inspector.inspect::<S>(&object, record);
+            }
+            Ok(Some(object))
+        };
+        let (origin, tables) = saved::load::<S>(from, &mut |_| {}, keep, Tables::filled)?;
         let version = self.options.first_version(origin);
         let version = version.ok_or_else(|| saved::too_large(origin.version))?;
         let position = LogPosition {

@@ -19,7 +19,7 @@ use crate::trouble::Trouble;
 #[derive(Clone)]
 #[must_use]
 pub struct Database {
-    target: Target,
+    pub(crate) target: Target,
     key: Option<Key>,
 }
 
@@ -108,20 +108,29 @@ impl Database {
     /// # Blocking
     /// Blocks until the database has answered.
     pub fn change_key(&self, new: &Key) -> Result<(), StartError> {
-        let change = || {
+        self.run(async |target| {
             let old = self.key.as_ref();
             let old =
                 old.ok_or_else(|| Trouble::new(DatabaseProblem::Key, "give the current key, too"))?;
+            setup::change_key(target, old, new).await
+        })
+    }
+
+    /// Does some work without an instance, and waits for it.
+    pub(crate) fn run<T: Send>(
+        &self,
+        work: impl AsyncFnOnce(&Arc<Target>) -> Result<T, Trouble> + Send,
+    ) -> Result<T, StartError> {
+        let run = || {
             let runtime = new_runtime().map_err(|error| Trouble::unavailable(error.to_string()))?;
-            let changed =
-                runtime.block_on(setup::change_key(&Arc::new(self.target.clone()), old, new));
+            let result = runtime.block_on(work(&Arc::new(self.target.clone())));
             runtime.shutdown_background();
-            changed
+            result
         };
         // The caller's thread may belong to another runtime.
-        let changed = thread::scope(|scope| scope.spawn(change).join());
-        let changed = changed.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        changed.map_err(|trouble| start_error(self.target.place(), trouble))
+        let result = thread::scope(|scope| scope.spawn(run).join());
+        let result = result.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        result.map_err(|trouble| start_error(self.target.place(), trouble))
     }
 }
 

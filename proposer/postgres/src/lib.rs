@@ -35,6 +35,9 @@ mod log;
 
 mod database;
 
+#[doc(hidden)]
+pub mod probe;
+
 pub use database::Database;
 pub use log::Postgres;
 pub use options::PostgresOptions;

@@ -10,11 +10,11 @@
 //! | both | `init` | asks a waiting member to found its cluster |
 //! | both | `status` | what `status` reports, and its text |
 
-mod status;
+pub(crate) mod status;
 
 mod message;
 
-mod client;
+pub(crate) mod client;
 mod restorer;
 
 mod command;
@@ -27,4 +27,5 @@ mod socket;
 
 pub use command::{AdminCommand, MemberCommand};
 pub use restore_command::RestoreCommand;
+pub(crate) use socket::with_settings;
 pub use socket::{AdminServer, AdminSocket};

@@ -55,7 +55,7 @@ pub enum DataCommand {
         file: PathBuf,
         /// The backup to create. It must not exist
         backup: PathBuf,
-        /// A file or pipe with the key that encrypts the backup. Default: plain text
+        /// A file or pipe with the key that encrypts the backup. Default: the key of the settings, or else plain text
         #[arg(long, value_name = "FILE")]
         key_file: Option<PathBuf>,
         /// The option `payload_bytes_max` of your log. An edited or new object must fit into one transaction
@@ -68,12 +68,7 @@ impl DataCommand {
     /// Runs the command for the tables of `S`, and ends the process: with status 0, or with a message and status 1. Shows progress on a
     /// terminal.
     pub fn run_and_exit<S: Schema>(&self) -> ! {
-        let progress = Progress::new(io::stderr().is_terminal(), io::stdout().is_terminal());
-        let (Self::Check { source, .. }
-        | Self::Export { source, .. }
-        | Self::Import { file: source, .. }) = self;
-        let result = self.run_with::<S>(&mut io::stdout().lock(), progress);
-        input::finish(source, result)
+        run_and_exit::<S>(self, None)
     }
 
     /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.
@@ -81,47 +76,62 @@ impl DataCommand {
     /// # Errors
     /// If the command fails, or `check` finds a flaw. The text says what to do.
     pub fn run<S: Schema>(&self, mut out: impl Write) -> Result {
-        self.run_with::<S>(&mut out, Progress::new(false, false))
+        run::<S>(self, None, &mut out, Progress::new(false, false))
     }
+}
 
-    fn run_with<S: Schema>(&self, out: &mut dyn Write, progress: Progress) -> Result {
-        let (Self::Check { source, key_file }
-        | Self::Export {
-            source, key_file, ..
-        }
-        | Self::Import {
-            file: source,
-            key_file,
-            ..
-        }) = self;
-        let key = input::key_of(source, key_file.as_deref())?.map(Key::from);
-        let tables = Table::<S>::all()?;
-        let key = key.as_ref();
-        match self {
-            Self::Check { .. } => check::run(&Files::open(source, key)?, &tables, out, progress),
-            Self::Export { table, at, .. } => {
-                let only = table
-                    .as_deref()
-                    .map(|name| Table::find(&tables, name))
-                    .transpose()?;
-                let source =
-                    Files::open(source, key)?.read(at.map(Version::new), ON_LOAD, &progress)?;
-                export::run(&source, &tables, only, out, &progress)
-            }
-            Self::Import {
-                backup,
-                payload_bytes_max,
-                ..
-            } => import::run(
-                source,
-                backup,
-                key,
-                *payload_bytes_max,
-                &tables,
-                out,
-                progress,
-            ),
-        }?;
-        Ok(out.flush()?)
+pub(crate) fn run_and_exit<S: Schema>(command: &DataCommand, key: Option<&Key>) -> ! {
+    let progress = Progress::new(io::stderr().is_terminal(), io::stdout().is_terminal());
+    let (DataCommand::Check { source, .. }
+    | DataCommand::Export { source, .. }
+    | DataCommand::Import { file: source, .. }) = command;
+    let result = run::<S>(command, key, &mut io::stdout().lock(), progress);
+    input::finish(source, result)
+}
+
+/// `--key-file` takes the place of `key`.
+pub(crate) fn run<S: Schema>(
+    command: &DataCommand,
+    key: Option<&Key>,
+    out: &mut dyn Write,
+    progress: Progress,
+) -> Result {
+    let (DataCommand::Check { source, key_file }
+    | DataCommand::Export {
+        source, key_file, ..
     }
+    | DataCommand::Import {
+        file: source,
+        key_file,
+        ..
+    }) = command;
+    let given = input::key_of(source, key_file.as_deref())?.map(Key::from);
+    let tables = Table::<S>::all()?;
+    let key = given.as_ref().or(key);
+    match command {
+        DataCommand::Check { .. } => check::run(&Files::open(source, key)?, &tables, out, progress),
+        DataCommand::Export { table, at, .. } => {
+            let only = table
+                .as_deref()
+                .map(|name| Table::find(&tables, name))
+                .transpose()?;
+            let source =
+                Files::open(source, key)?.read(at.map(Version::new), ON_LOAD, &progress)?;
+            export::run(&source, &tables, only, out, &progress)
+        }
+        DataCommand::Import {
+            backup,
+            payload_bytes_max,
+            ..
+        } => import::run(
+            source,
+            backup,
+            key,
+            *payload_bytes_max,
+            &tables,
+            out,
+            progress,
+        ),
+    }?;
+    Ok(out.flush()?)
 }

@@ -2,30 +2,60 @@
 
 use std::fmt::Write as _;
 
+use store_core::offline::DroppedFields;
 use store_core::{Schema, Store};
+
+use crate::format::describe_dropped;
+use crate::place::Place;
+use crate::prefix::Prefix;
 
 /// Follows the advice to look for the data.
 pub(crate) const IF_MISSING: &str = "If the data is lost, run `init --from BACKUP`, which gives up all later writes. Only if the \
     service has never existed, run `init`";
 
-pub(crate) fn describe_creation<S: Schema>(store: &Store<S>) -> String {
-    let (view, stats) = (store.view(), store.stats());
-    let objects: usize = view.table_sizes().map(|(_, len)| len).sum();
-    let (version, epoch, plural) = (
-        view.version(),
-        view.epoch(),
-        if objects == 1 { "" } else { "s" },
-    );
-    let mut report = format!(
-        "created the service with {objects} object{plural}, as version {version} of epoch {epoch}"
-    );
-    if let Some((bytes, quota)) = stats.state_bytes.zip(stats.quota)
-        && bytes > quota
-    {
-        _ = write!(
-            report,
-            "\nthe state has {bytes} bytes, and cannot grow with a quota of {quota}; raise `--quota-mib` or QUOTA_MIB"
+/// Follows the library's advice for a damaged journal, which names a function.
+pub(crate) const SALVAGE: &str =
+    "To salvage it with this program, move the directory aside, and run `init --from DIRECTORY`";
+
+const EMPTY: &str = "the service is empty, because `--from` names no backup; to load one, run `restore` while the service runs";
+const DROPPED: &str = "\nThis program does not know these fields, and the service lacks them. Keep the source if you need them:";
+
+/// A service that an `init` has created.
+pub(crate) struct Creation<'a> {
+    pub(crate) place: Option<&'a Place>,
+    /// The fields that its source has lost. `None` if it has no source.
+    pub(crate) dropped: Option<DroppedFields>,
+    pub(crate) prefix: &'a Prefix,
+}
+
+impl Creation<'_> {
+    /// `salvage` is empty, or a further line.
+    pub(crate) fn describe<S: Schema>(&self, store: &Store<S>, salvage: &str) -> String {
+        let (view, stats) = (store.view(), store.stats());
+        let objects: usize = view.table_sizes().map(|(_, len)| len).sum();
+        let plural = if objects == 1 { "" } else { "s" };
+        let mut report = format!(
+            "created the service with {objects} object{plural}, as version {} of epoch {}",
+            view.version(),
+            view.epoch()
         );
+        if let Some((bytes, quota)) = stats.state_bytes.zip(stats.quota)
+            && bytes > quota
+        {
+            let setting = self.prefix.either("quota-mib");
+            _ = write!(
+                report,
+                "\nthe state has {bytes} bytes, and cannot grow with a quota of {quota}; raise {setting}"
+            );
+        }
+        report += salvage;
+        if let Some(place) = self.place {
+            _ = write!(report, "\n{}", place.line());
+        }
+        let rest = self
+            .dropped
+            .as_ref()
+            .map_or(EMPTY.to_owned(), |it| describe_dropped(it, DROPPED));
+        format!("{report}\n{rest}").trim_end().to_owned()
     }
-    report
 }

@@ -143,3 +143,10 @@ pub(crate) fn list_dropped(
         more => writeln!(out, "and {more} more"),
     }
 }
+
+/// Like [`list_dropped`], as a text.
+pub(crate) fn describe_dropped(dropped: &DroppedFields, heading: &str) -> String {
+    let mut text = Vec::new();
+    list_dropped(dropped, heading, &mut text).expect("a vector takes all bytes");
+    String::from_utf8_lossy(&text).into_owned()
+}

@@ -32,6 +32,8 @@ mod format;
 mod input;
 mod json;
 mod lines;
+mod place;
+mod prefix;
 mod progress;
 mod source;
 mod tables;
@@ -44,7 +46,7 @@ pub use init_command::InitCommand;
 #[cfg(feature = "raft")]
 pub use member_settings::MemberSettings;
 pub use service_command::ServiceCommand;
-pub use settings::{OpenStore, StoreSettings};
+pub use settings::{OpenStore, StoreSettings, VariablePrefix};
 pub use store_command::StoreCommand;
 
 /// An error is a text for the operator.

@@ -1,18 +1,23 @@
 //! The settings of a member, from flags or the environment, and the member that they describe.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use clap::Args;
-use clap::builder::BoolishValueParser;
+use clap::builder::{BoolishValueParser, TypedValueParser};
+use clap::{Arg, Args, Command};
 use proposer_raft::{MemberId, RaftBuilder};
 use store_core::{Changes, Schema, Store};
 
 use crate::Result;
-use crate::admin::{AdminServer, AdminSocket};
+use crate::admin::{AdminServer, AdminSocket, with_settings};
+use crate::place::OpenPlace;
+use crate::prefix::Prefix;
 use crate::settings::SOCKET;
 use crate::settings::member::{self, Member};
-use crate::settings::values::{given, member, variable};
+use crate::settings::values::{MEMBER_DIR, line, mebibytes, member, path, text, variable};
+
+const QUOTA_MIB: u32 = 48;
 
 /// The [flags and variables](crate#the-settings-of-a-member) of a member. Mount them with `#[command(flatten)]`. Needs the feature `raft`.
 ///
@@ -26,31 +31,31 @@ pub struct MemberSettings {
     #[arg(long, env = variable("MEMBERS"), value_delimiter = ',', value_parser = member)]
     members: Vec<(MemberId, String)>,
     /// The HOST:PORT of this member in that list
-    #[arg(long, env = variable("ADDRESS"))]
+    #[arg(long, env = variable("ADDRESS"), value_parser = text(""))]
     address: Option<String>,
     /// Where to listen for the other members
-    #[arg(long, env = variable("LISTEN_MEMBERS"), default_value = member::LISTEN)]
+    #[arg(long, env = variable("LISTEN_MEMBERS"), default_value = member::LISTEN, value_parser = text(member::LISTEN))]
     listen_members: String,
     /// The directory for the log, and for the socket of the subcommands
-    #[arg(long, env = variable("DATA_DIR"), default_value = member::DATA_DIR, global = true)]
+    #[arg(long, env = variable("DATA_DIR"), default_value = MEMBER_DIR, value_parser = path(MEMBER_DIR), global = true)]
     data_dir: PathBuf,
     /// The directory with `tls.crt`, `tls.key` and `ca.crt`
-    #[arg(long, env = variable("TLS_DIR"), default_value = member::TLS_DIR)]
+    #[arg(long, env = variable("TLS_DIR"), default_value = member::TLS_DIR, value_parser = path(member::TLS_DIR))]
     tls_dir: PathBuf,
     /// A DNS name that only the certificates of the members contain
-    #[arg(long, env = variable("TLS_NAME"), default_value = member::TLS_NAME)]
+    #[arg(long, env = variable("TLS_NAME"), default_value = member::TLS_NAME, value_parser = text(member::TLS_NAME))]
     tls_name: String,
     /// The quota for the encoded state, in MiB
-    #[arg(long, env = variable("QUOTA_MIB"), default_value_t = 48)]
+    #[arg(long, env = variable("QUOTA_MIB"), default_value_t = QUOTA_MIB, value_parser = |text: &str| mebibytes(text, 0, QUOTA_MIB))]
     quota_mib: u32,
     /// Allow an empty cluster to be bootstrapped. Set this only for the first start
-    #[arg(long, env = variable("CREATE"), value_parser = BoolishValueParser::new())]
+    #[arg(long, env = variable("CREATE"), value_parser = Switch)]
     create: bool,
     /// After a majority is lost for good, end the cluster CLUSTER, and continue with the member ID alone
-    #[arg(long, env = variable("FORCE"), value_name = "ID@CLUSTER")]
+    #[arg(long, env = variable("FORCE"), value_name = "ID@CLUSTER", value_parser = text(""))]
     force: Option<String>,
     /// Bootstrap the cluster from this backup. The member with the smallest ID needs the file. Remove this once the cluster is ready
-    #[arg(long, env = variable("FROM_BACKUP"), value_name = "FILE")]
+    #[arg(long, env = variable("FROM_BACKUP"), value_name = "FILE", value_parser = text(""))]
     from_backup: Option<String>,
 }
 
@@ -62,16 +67,19 @@ impl MemberSettings {
     /// # Errors
     /// If the list or the address is missing, or the force is malformed.
     pub fn builder<S: Schema>(&self) -> Result<RaftBuilder<Changes<S>>> {
-        let first = self.members.iter().min();
+        let mut members = self.members.clone();
+        members.retain(|(_, address)| !address.is_empty());
+        let first = members.iter().min();
         let (first_id, first) = first.ok_or("no members are listed; set `--members` or MEMBERS")?;
         let member = Member {
-            list: &self.members,
-            address: self.address.as_deref(),
+            list: &members,
+            address: given(self.address.as_deref()),
             listen: &self.listen_members,
             dir: &self.data_dir,
             tls_dir: &self.tls_dir,
             tls_name: &self.tls_name,
-            force: self.force.as_deref(),
+            force: given(self.force.as_deref()),
+            prefix: &Prefix::default(),
         };
         let (mut builder, is_first) = (member.builder()?, member.address == Some(first));
         if self.create {
@@ -116,6 +124,11 @@ impl MemberSettings {
         let store = Store::new(Arc::clone(&raft))?;
         store.set_quota(Some(self.quota()));
         let admin = AdminSocket::new(&store).member(&raft);
+        let admin = with_settings(
+            admin,
+            OpenPlace::directory(&self.data_dir)?,
+            Prefix::default(),
+        );
         Ok((store, admin.listen(self.socket())?))
     }
 
@@ -129,5 +142,30 @@ impl MemberSettings {
     #[must_use]
     pub fn quota(&self) -> u64 {
         u64::from(self.quota_mib) << 20
+    }
+}
+
+/// A flag that is empty counts as not set.
+fn given(text: Option<&str>) -> Option<&str> {
+    text.filter(|text| !text.is_empty())
+}
+
+/// Parses `true`, `yes`, `on`, `1` and their opposites, without a final line break.
+#[derive(Clone)]
+struct Switch;
+
+impl TypedValueParser for Switch {
+    type Value = bool;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> std::result::Result<bool, clap::Error> {
+        match line(&value.to_string_lossy()) {
+            "" => Ok(false),
+            text => BoolishValueParser::new().parse_ref(command, arg, text.as_ref()),
+        }
     }
 }

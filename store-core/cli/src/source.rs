@@ -9,6 +9,7 @@ use proposer::{Key, RestoreError, StartError, Version, backup};
 use store_core::offline::{DroppedFields, Inspection, load_inspected};
 use store_core::{Schema, Snapshot};
 
+use crate::creation::SALVAGE;
 use crate::progress::Progress;
 use crate::{Result, input};
 
@@ -41,7 +42,7 @@ impl<'a> Files<'a> {
         let dir = input::is_dir(path)
             .then(|| StoppedDir::open(path, key))
             .transpose();
-        let dir = dir.map_err(|error| advise(&error, Version::ZERO))?;
+        let dir = dir.map_err(|error| advise(&error, false, Version::ZERO))?;
         Ok(Self { path, key, dir })
     }
 
@@ -85,7 +86,7 @@ impl<'a> Files<'a> {
                         None,
                     ))
                 });
-            let salvaged = salvaged.map_err(|error| advise(&error, Version::ZERO))?;
+            let salvaged = salvaged.map_err(|error| advise(&error, false, Version::ZERO))?;
             // Without `--at`, nobody may take the result for the whole state.
             if at.is_some_and(|at| at <= state.version()) {
                 origin = Ok(salvaged);
@@ -94,7 +95,10 @@ impl<'a> Files<'a> {
         let version = state.version();
         // A backup can fail after its state was loaded, but has no earlier version.
         let reached = self.dir.as_ref().map_or(Version::ZERO, |_| version);
-        let origin = origin.map_err(|error| advise(&error, reached))?;
+        let origin = origin.map_err(|error| {
+            let is_salvageable = journal.is_some() && error.is_damage();
+            advise(&error, is_salvageable, reached)
+        })?;
         let Some(at) = at.filter(|at| *at != version) else {
             return Ok(Source {
                 state,
@@ -137,21 +141,27 @@ impl Origin {
     }
 }
 
-fn advise(error: &StartError, reached: Version) -> String {
+fn advise(error: &StartError, is_salvageable: bool, reached: Version) -> String {
+    let salvage = if is_salvageable {
+        format!(". {SALVAGE}")
+    } else {
+        String::new()
+    };
     match error {
         StartError::Locked { .. } => {
             format!("{error}; take a backup of the running store, and read that")
         }
         StartError::MissingKey { .. }
+        | StartError::WrongKey { .. }
         | StartError::Restore {
-            source: RestoreError::MissingKey,
+            source: RestoreError::MissingKey | RestoreError::WrongKey,
             ..
         } => format!("{error} (`--key-file`)"),
         _ if reached > Version::ZERO => {
             format!(
-                "{error}\nThe intact files reach version {reached}. `export --at {reached}` salvages the state up to that version"
+                "{error}{salvage}\nThe intact files reach version {reached}. `export --at {reached}` salvages the state up to that version"
             )
         }
-        _ => error.to_string(),
+        _ => format!("{error}{salvage}"),
     }
 }

@@ -1,12 +1,14 @@
 //! All subcommands as one type.
 
+use std::path::Path;
+
 use clap::Subcommand;
 use store_core::Schema;
 
 use crate::init_command::InitCommand;
 use crate::service_command::ServiceCommand;
-use crate::settings::StoreSettings;
-use crate::terminal::exit_with;
+use crate::settings::{StoreSettings, key_of};
+use crate::{command, input};
 
 /// Create and operate the service, and check its data
 #[derive(Clone, Debug, Subcommand)]
@@ -29,12 +31,21 @@ impl StoreCommand {
     pub fn run_and_exit<S: Schema>(&self, settings: &StoreSettings) -> ! {
         match self {
             Self::Init(command) => command.run_and_exit::<S>(settings),
-            // These need no settings.
-            Self::Service(ServiceCommand::Data(command)) => command.run_and_exit::<S>(),
+            Self::Service(ServiceCommand::Data(command)) => {
+                command::run_and_exit::<S>(command, key_of(settings))
+            }
             Self::Service(command) => match settings.socket() {
                 Ok(socket) => command.run_and_exit::<S>(socket),
-                Err(error) => exit_with(Err(error)),
+                Err(error) => input::finish(backup_of(command), Err(error)),
             },
         }
+    }
+}
+
+/// Returns the file that a command sends to the service, or an empty path.
+fn backup_of(command: &ServiceCommand) -> &Path {
+    match command {
+        ServiceCommand::Restore(restore) => &restore.file,
+        _ => Path::new(""),
     }
 }

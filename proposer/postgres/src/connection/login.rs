@@ -84,6 +84,21 @@ impl Target {
         format!("schema {:?} of {database} at {names}", self.schema)
     }
 
+    /// Returns the name of the database, and the servers to which the connections go.
+    pub(crate) fn location(&self) -> (String, Vec<String>) {
+        let hosts = &self.address.hosts;
+        let config = &hosts[0].config;
+        let database = config.get_dbname().or(config.get_user());
+        // The client's default role, and the server's default database for it.
+        let database =
+            database.map_or_else(|| whoami::username().unwrap_or_default(), str::to_owned);
+        let server = |host: &Host| match host.config.get_hostaddrs() {
+            [address] => format!("{address}:{}", host.config.get_ports()[0]),
+            _ => host.name.clone(),
+        };
+        (database, hosts.iter().map(server).collect())
+    }
+
     /// Whether notifications reach a connection.
     pub(crate) const fn can_listen(&self) -> bool {
         !self.address.is_pooled

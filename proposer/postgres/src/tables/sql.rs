@@ -299,6 +299,8 @@ pub(crate) const HEARTBEAT: &str = concat!(
     order by id = leader desc, id limit 256"
 );
 
+pub(crate) const LAST_HEARTBEAT: &str = "select seen_at from @.statehouse_instance where id = $1";
+
 pub(crate) const LEAVE: &str = concat!(
     "delete from @.statehouse_instance where id = $1 and ",
     no_flush!()

@@ -8,7 +8,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::Result;
-use crate::admin::message::{self, Request};
+use crate::admin::message::{self, Answer, Request};
+use crate::admin::status::Status;
 
 /// A service that runs answers `status` at once. The other commands take as long as the state is large.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,6 +23,22 @@ pub(super) fn send(socket: &Path, request: &Request) -> Result<BufReader<UnixStr
         };
         format!("cannot reach the service at {}: {error}; {advice}", socket.display())
     })?;
+    begin(stream, request)
+}
+
+/// Asks for the status. Returns `None` if the socket cannot be reached.
+pub(crate) fn status(socket: &Path) -> Result<Option<Box<Status>>> {
+    let Ok(stream) = UnixStream::connect(socket) else {
+        return Ok(None);
+    };
+    match message::receive(&mut begin(stream, &Request::Status)?).map_err(unanswered)? {
+        Answer::Status(status) => Ok(Some(status)),
+        Answer::Failed(why) => Err(why.into()),
+        _ => Err(unexpected().into()),
+    }
+}
+
+fn begin(stream: UnixStream, request: &Request) -> Result<BufReader<UnixStream>> {
     stream.set_read_timeout((*request == Request::Status).then_some(STATUS_TIMEOUT))?;
     // A service that refuses the connection has said why, which the next read shows.
     let _ = message::send(&stream, request);

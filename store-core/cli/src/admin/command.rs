@@ -134,7 +134,11 @@ impl AdminCommand {
             }
             Some((file, None)) if input::is_stdin(file) => {
                 // The output is the backup alone.
-                self.receive(&mut from, &mut out)?;
+                let Received { text, .. } = self.receive(&mut from, &mut out)?;
+                // A script may mix both streams, or take any message for a failure.
+                if io::stderr().is_terminal() {
+                    _ = io::stderr().write_all(text.as_bytes());
+                }
                 String::new()
             }
             Some((file, None)) => {

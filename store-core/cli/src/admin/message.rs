@@ -113,6 +113,7 @@ mod tests {
     fn messages_keep_their_format() {
         assert_kept(include_str!("../../tests/fixtures/admin-1.jsonl"), 6);
         assert_kept(include_str!("../../tests/fixtures/admin-1-init.jsonl"), 2);
+        assert_kept(include_str!("../../tests/fixtures/admin-1-place.jsonl"), 1);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
         assert_kept(
             include_str!("../../tests/fixtures/admin-1-waiting.jsonl"),

@@ -20,7 +20,7 @@ const UNKNOWN: &str = "the service has ended, and may have restored the backup; 
 #[derive(Clone, Debug, Parser)]
 pub struct RestoreCommand {
     /// The backup, or `-` for standard input
-    file: PathBuf,
+    pub(crate) file: PathBuf,
     /// Restore the backup. Without this flag, the command only compares, and fails
     #[arg(long)]
     yes: bool,

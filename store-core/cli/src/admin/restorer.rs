@@ -6,14 +6,17 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 
 use proposer::{AbortReason, Key, RestoreError};
-use store_core::offline::DroppedFields;
 use store_core::{RestoreStateError, Schema, Snapshot, Store, TransactionError};
 
 use crate::Result;
 use crate::admin::message::{self, Answer};
 use crate::admin::status::noun;
 use crate::fields::ON_LOAD;
-use crate::format::list_dropped;
+use crate::format::describe_dropped;
+use crate::place::Place;
+
+const DROPPED: &str =
+    "\nThis program does not know these fields of the backup, and a restore drops them:";
 
 /// Runs one restore at a time, because each holds a further state in memory.
 #[derive(Default)]
@@ -29,6 +32,7 @@ impl Restorer {
     pub(super) fn run<S: Schema>(
         &self,
         store: &Store<S>,
+        place: Option<&Place>,
         stream: &UnixStream,
         key: Option<Key>,
         is_confirmed: bool,
@@ -42,7 +46,9 @@ impl Restorer {
         // If the command was interrupted meanwhile, it cannot get the comparison, which cancels the restore.
         let from = &mut BufReader::new(stream);
         let restored = store.restore_if(from, key, ON_LOAD, &mut |saved, dropped| {
-            let comparison = compare(&store.view(), saved) + &describe(dropped);
+            let place = place.map_or(String::new(), |it| it.line() + "\n");
+            let comparison =
+                compare(&store.view(), saved) + &place + &describe_dropped(dropped, DROPPED);
             message::send(stream, &Answer::Comparison(comparison)).is_ok() && is_confirmed
         });
         let why = match restored {
@@ -88,14 +94,6 @@ fn advise(error: &RestoreError) -> String {
         }
         _ => error.to_string(),
     }
-}
-
-fn describe(dropped: &DroppedFields) -> String {
-    let heading =
-        "\nThis program does not know these fields of the backup, and a restore drops them:";
-    let mut text = Vec::new();
-    list_dropped(dropped, heading, &mut text).expect("a vector takes all bytes");
-    String::from_utf8_lossy(&text).into_owned()
 }
 
 /// Returns a table with the epoch, the version and the counts of both states.

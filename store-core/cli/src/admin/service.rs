@@ -4,13 +4,16 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::net::UnixStream;
 
 use proposer::{Cluster, RequestError};
+use store_core::offline::dropped_from_first_backup;
 use store_core::{BackupError, BackupReport, Schema, Store};
 
 use crate::Result;
 use crate::admin::message::{self, Answer, Request};
 use crate::admin::restorer::Restorer;
 use crate::admin::status::{Status, noun};
-use crate::creation::describe_creation;
+use crate::creation::Creation;
+use crate::place::OpenPlace;
+use crate::prefix::Prefix;
 
 const PIECE_BYTES: usize = 1 << 16;
 
@@ -18,6 +21,9 @@ pub(super) struct Service<S: Schema> {
     pub(super) store: Store<S>,
     pub(super) member: Option<Box<dyn Member>>,
     pub(super) restorer: Restorer,
+    /// `None` if the program has opened its log by itself.
+    pub(super) place: Option<OpenPlace>,
+    pub(super) prefix: Prefix,
 }
 
 /// A `Raft`, which exists only with the feature `raft`.
@@ -35,15 +41,17 @@ pub(super) trait Member: Send + Sync {
 impl<S: Schema> Service<S> {
     /// Returns the last answer. Sends the earlier ones to `stream`.
     pub(super) fn answer(&self, request: Request, stream: &UnixStream) -> Result<Answer> {
+        let place = self.place.as_ref().map(|it| &it.place);
         match (request, &self.member) {
             (Request::Status, member) => {
                 let advice = member.as_ref().and_then(|member| member.advice());
-                Ok(Answer::Status(Box::new(Status::of(&self.store, advice.as_deref()))))
+                Ok(Answer::Status(Box::new(Status::of(&self.store, place, advice.as_deref()))))
             }
             (Request::Init { has_backup }, Some(member)) => {
                 let _turn = self.restorer.await_turn();
                 member.found(has_backup, stream)?;
-                let report = describe_creation(&self.store);
+                let dropped = has_backup.then(|| dropped_from_first_backup(&self.store));
+                let report = Creation { place, dropped, prefix: &self.prefix }.describe(&self.store, "");
                 tracing::warn!("`init` has {report}");
                 Ok(Answer::Done(report))
             }
@@ -54,10 +62,11 @@ impl<S: Schema> Service<S> {
                 if with_position {
                     message::send(stream, &Answer::Position { epoch, version })?;
                 }
-                Ok(Answer::Done(format!("{report}\nepoch {epoch}")))
+                let place = place.map_or(String::new(), |it| format!("\n{}", it.line()));
+                Ok(Answer::Done(format!("{report}\nepoch {epoch}{place}")))
             }
             (Request::Restore { is_confirmed, key }, _) => {
-                self.restorer.run(&self.store, stream, key.map(Into::into), is_confirmed).map(Answer::Done)
+                self.restorer.run(&self.store, place, stream, key.map(Into::into), is_confirmed).map(Answer::Done)
             }
             (request, Some(member)) => member.carry_out(request, stream).map(Answer::Done),
             (request, None) if let Some(instances) = self.store.cluster().and_then(Cluster::as_instances) => match request {

@@ -17,6 +17,8 @@ use crate::Result;
 use crate::admin::message::{self, Answer, Request};
 use crate::admin::restorer::Restorer;
 use crate::admin::service::Service;
+use crate::place::OpenPlace;
+use crate::prefix::Prefix;
 
 /// Commands that run at once. Each has a thread.
 const RUNNING_MAX: usize = 16;
@@ -63,6 +65,8 @@ impl<S: Schema> AdminSocket<S> {
             store: store.clone(),
             member: None,
             restorer: Restorer::default(),
+            place: None,
+            prefix: Prefix::default(),
         })
     }
 
@@ -88,6 +92,19 @@ impl<S: Schema> AdminSocket<S> {
             )
         })
     }
+}
+
+/// Tells a socket what the settings know.
+pub(crate) fn with_settings<S: Schema>(
+    socket: AdminSocket<S>,
+    place: OpenPlace,
+    prefix: Prefix,
+) -> AdminSocket<S> {
+    AdminSocket(Service {
+        place: Some(place),
+        prefix,
+        ..socket.0
+    })
 }
 
 impl AdminServer {

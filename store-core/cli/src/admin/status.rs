@@ -7,13 +7,15 @@ use proposer::ClusterStats;
 use serde::{Deserialize, Serialize};
 use store_core::{Schema, Store};
 
+use crate::place::Place;
+
 const NO_STATE: &str = "this member has no state yet. If it had data, check that its volume is mounted, and that the path is right. If it \
     is new, add it, or use `member replace` if it succeeds a lost member. If all members have lost their data, start them from a backup, \
     which gives up all later writes. Only if the cluster has never existed, start all first members, and allow an empty one";
 
 /// Times are in seconds since 1970. IDs and epochs are text, because many JSON programs round large numbers.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Status {
+pub(crate) struct Status {
     has_state: bool,
     version: u64,
     /// Release 0.2.11 sends none.
@@ -24,6 +26,9 @@ pub(super) struct Status {
     problems: Vec<String>,
     log: Option<Log>,
     cluster: Option<Cluster>,
+    /// Release 0.2.13 sends none, and nor does a program that opens its log by itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) place: Option<Place>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,7 +69,11 @@ pub(super) fn noun<S: Schema>(store: &Store<S>) -> &'static str {
 
 impl Status {
     /// `advice` replaces the usual one for a member without a state.
-    pub(super) fn of<S: Schema>(store: &Store<S>, advice: Option<&str>) -> Self {
+    pub(super) fn of<S: Schema>(
+        store: &Store<S>,
+        place: Option<&Place>,
+        advice: Option<&str>,
+    ) -> Self {
         let (view, stats, log) = (store.view(), store.stats(), store.log_stats());
         let cluster = store.cluster().map(proposer::Cluster::stats);
         let instances = store.cluster().and_then(proposer::Cluster::as_instances);
@@ -84,6 +93,13 @@ impl Status {
             ),
             checkpoint_error
                 .map(|why| format!("no checkpoint can be saved, so the log keeps growing: {why}")),
+            when(
+                stats
+                    .state_bytes
+                    .zip(stats.quota)
+                    .is_some_and(|(bytes, quota)| bytes > quota),
+                "the state is above its quota, so no write can add to it; raise the quota, or delete objects",
+            ),
             when(!view.has_state(), advice.unwrap_or(NO_STATE)),
             when(
                 cluster.as_ref().is_some_and(has_no_leader),
@@ -126,7 +142,26 @@ impl Status {
                 last_checkpoint: log.last_checkpoint.map(seconds),
             }),
             cluster: cluster.map(|stats| Cluster::of(stats, instances.is_some())),
+            place: place.cloned(),
         }
+    }
+
+    /// Returns the ID of an instance on PostgreSQL.
+    #[cfg(feature = "postgres")]
+    pub(crate) fn instance(&self) -> Option<i64> {
+        self.cluster.as_ref()?.member.parse().ok()
+    }
+
+    /// Whether this is a member whose cluster has one of these addresses, or which has no cluster yet.
+    pub(crate) fn may_have_member_among<'a>(
+        &self,
+        mut addresses: impl Iterator<Item = &'a str>,
+    ) -> bool {
+        self.cluster
+            .as_ref()
+            .is_some_and(|Cluster { members, .. }| {
+                members.is_empty() || addresses.any(|at| members.iter().any(|it| it.address == at))
+            })
     }
 }
 
@@ -191,6 +226,9 @@ impl fmt::Display for Status {
                 "checkpoint",
                 age.unwrap_or_else(|| "none since the start".to_owned()),
             )?;
+        }
+        if let Some(place) = &self.place {
+            line("place", place.to_string())?;
         }
         for problem in &self.problems {
             line("problem", problem.clone())?;

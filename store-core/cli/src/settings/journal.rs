@@ -4,12 +4,16 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::{Vault, has_data, has_log};
-use proposer::{Journal, StartError};
+use proposer::log::{StoppedDir, Vault, has_data, has_log};
+use proposer::{Journal, Key};
+use store_core::offline::{DroppedFields, dropped_from_first_backup, load_inspected};
 use store_core::{Changes, Schema, Store};
 
-use crate::creation::{IF_MISSING, describe_creation};
-use crate::settings::StoreSettings;
+use crate::creation::{Creation, IF_MISSING, SALVAGE};
+use crate::fields::ON_LOAD;
+use crate::place::OpenPlace;
+use crate::settings::values::expect_plain_dir;
+use crate::settings::{StoreSettings, key_of};
 use crate::{Result, input};
 
 type Log<S> = Journal<Changes<S>>;
@@ -18,12 +22,15 @@ pub(super) fn open<S: Schema>(
     settings: &StoreSettings,
     dir: &Path,
 ) -> Result<(Store<S>, Arc<Log<S>>)> {
-    if !has_journal(dir)? {
+    if !has_journal(settings, dir)? {
         let dir = dir.display();
         return Err(format!("{dir}: there is no journal here; check the path, and that its volume is mounted. {IF_MISSING}").into());
     }
     let journal = Arc::new(lock::<S>(settings, dir)?);
-    let store = settings.start(Arc::clone(&journal)).map_err(advise)?;
+    let store = match settings.start(Arc::clone(&journal)) {
+        Err(error) if error.is_damage() => return Err(format!("{error}. {SALVAGE}").into()),
+        started => started?,
+    };
     for damage in journal.stats().damaged_files {
         tracing::warn!("started without a damaged file, so check the disk: {damage}");
     }
@@ -35,7 +42,8 @@ pub(super) fn init<S: Schema>(
     dir: &Path,
     from: Option<&Path>,
 ) -> Result<String> {
-    expect_no_data(dir)?;
+    expect_no_data(settings, dir)?;
+    expect_plain_dir(dir, &settings.prefix.both("data-dir"))?;
     if let Some(source) = from.filter(|from| is_of_member(from)) {
         let advice = "name a backup, which `export` and `import` make from this directory";
         return Err(format!("{}: it belongs to a member; {advice}", source.display()).into());
@@ -44,24 +52,40 @@ pub(super) fn init<S: Schema>(
         .filter(|from| !input::is_dir(from))
         .map(input::open_backup)
         .transpose()?;
+    let damaged = from.filter(|from| input::is_dir(from));
+    let of_salvage = damaged.map(|it| dropped_by_salvage::<S>(it, key_of(settings)));
     let journal = lock::<S>(settings, dir)?;
     // Another `init` may have held the lock.
-    expect_no_data(dir)?;
+    expect_no_data(settings, dir)?;
     let journal = Arc::new(match (from, backup) {
         (Some(file), Some(backup)) => journal.bootstrap_from_stream(input::name(file), backup),
         (Some(damaged), None) => journal.bootstrap_from(damaged),
         (None, _) => journal,
     });
     let store = settings.start::<S>(Arc::clone(&journal))?;
-    let (mut report, stats) = (describe_creation(&store), journal.stats());
-    store.close();
+    let (mut salvage, stats) = (String::new(), journal.stats());
     if let Some(kept) = stats.salvaged {
-        _ = write!(report, "\nsalvaged the transactions up to version {kept}");
+        _ = write!(salvage, "\nsalvaged the transactions up to version {kept}");
     }
     if let Some(lost) = stats.lost {
-        _ = write!(report, "; the later ones, up to version {lost}, are lost");
+        _ = write!(salvage, "; the later ones, up to version {lost}, are lost");
     }
+    let creation = Creation {
+        place: Some(&OpenPlace::directory(dir)?.place),
+        dropped: of_salvage.or_else(|| from.map(|_| dropped_from_first_backup(&store))),
+        prefix: &settings.prefix,
+    };
+    let report = creation.describe(&store, &salvage);
+    store.close();
     Ok(report)
+}
+
+/// Rehearses a salvage. The real one reports its errors.
+fn dropped_by_salvage<S: Schema>(dir: &Path, key: Option<&Key>) -> DroppedFields {
+    let (_, _, dropped) = load_inspected::<S, _>(ON_LOAD, |replica, decode| {
+        StoppedDir::open(dir, key)?.salvage_journal(replica, decode, None)
+    });
+    dropped
 }
 
 fn lock<S: Schema>(settings: &StoreSettings, dir: &Path) -> Result<Log<S>> {
@@ -74,19 +98,20 @@ fn is_of_member(dir: &Path) -> bool {
 }
 
 /// Fails for the directory of a member.
-fn has_journal(dir: &Path) -> Result<bool> {
+fn has_journal(settings: &StoreSettings, dir: &Path) -> Result<bool> {
     if is_of_member(dir) {
         return Err(format!(
-            "{}: it belongs to a member; check the path, or set `--members` or MEMBERS",
-            dir.display()
+            "{}: it belongs to a member; check the path, or set {}",
+            dir.display(),
+            settings.prefix.either("members")
         )
         .into());
     }
     Ok(has_data(dir)?)
 }
 
-fn expect_no_data(dir: &Path) -> Result {
-    if has_journal(dir)? {
+fn expect_no_data(settings: &StoreSettings, dir: &Path) -> Result {
+    if has_journal(settings, dir)? {
         let advice = "If it is damaged, move it aside, and salvage it with `--from`. To go back to a backup, which gives up all later \
             writes, use `restore`, or choose an empty directory";
         return Err(format!(
@@ -96,13 +121,4 @@ fn expect_no_data(dir: &Path) -> Result {
         .into());
     }
     Ok(())
-}
-
-/// The library's advice for damage names a function, so this adds the subcommand.
-fn advise(error: StartError) -> Box<dyn std::error::Error + Send + Sync> {
-    if error.is_damage() {
-        let step = "To salvage it with this program, move the directory aside, and run `init --from DIRECTORY`";
-        return format!("{error}. {step}").into();
-    }
-    error.into()
 }

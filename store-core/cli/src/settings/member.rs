@@ -7,11 +7,11 @@ use proposer::log::has_log;
 use proposer_raft::{ClusterId, IdentityFiles, MemberId, Raft, RaftBuilder, Storage};
 
 use crate::Result;
+use crate::prefix::Prefix;
 use crate::settings::StoreSettings;
-use crate::settings::values::given;
+use crate::settings::values::{MEMBER_DIR, expect_plain_dir};
 
 pub(crate) const LISTEN: &str = "0.0.0.0:7100";
-pub(crate) const DATA_DIR: &str = "/data";
 pub(crate) const TLS_DIR: &str = "/tls";
 pub(crate) const TLS_NAME: &str = "member";
 
@@ -24,24 +24,40 @@ pub(crate) struct Member<'a> {
     pub(crate) tls_dir: &'a Path,
     pub(crate) tls_name: &'a str,
     pub(crate) force: Option<&'a str>,
+    pub(crate) prefix: &'a Prefix,
 }
 
 impl<'a> Member<'a> {
     pub(super) fn of(settings: &'a StoreSettings) -> Self {
         Self {
-            list: &settings.members,
-            address: settings.address.as_deref(),
-            listen: settings.listen_members.as_deref().unwrap_or(LISTEN),
-            dir: settings.data_dir.as_deref().unwrap_or(DATA_DIR.as_ref()),
-            tls_dir: settings.tls_dir.as_deref().unwrap_or(TLS_DIR.as_ref()),
-            tls_name: settings.tls_name.as_deref().unwrap_or(TLS_NAME),
-            force: settings.force.as_deref(),
+            list: &settings.flags.members,
+            address: settings.flags.address.as_deref(),
+            listen: settings.flags.listen_members.as_deref().unwrap_or(LISTEN),
+            dir: settings
+                .flags
+                .data_dir
+                .as_deref()
+                .unwrap_or(MEMBER_DIR.as_ref()),
+            tls_dir: settings
+                .flags
+                .tls_dir
+                .as_deref()
+                .unwrap_or(TLS_DIR.as_ref()),
+            tls_name: settings.flags.tls_name.as_deref().unwrap_or(TLS_NAME),
+            force: settings.flags.force.as_deref(),
+            prefix: &settings.prefix,
         }
     }
 
     pub(crate) fn builder<T: Payload>(&self) -> Result<RaftBuilder<T>> {
-        let address =
-            given(self.address).ok_or("this member has no address; set `--address` or ADDRESS")?;
+        let no_address = || {
+            format!(
+                "this member has no address; set {}",
+                self.prefix.either("address")
+            )
+        };
+        let address = self.address.ok_or_else(no_address)?;
+        expect_plain_dir(self.dir, &self.prefix.both("data-dir"))?;
         let builder = Raft::builder_at(address)
             .members(self.list)
             .dir(self.dir)
@@ -52,10 +68,11 @@ impl<'a> Member<'a> {
                 authority: self.tls_dir.join("ca.crt"),
                 name: self.tls_name.to_owned(),
             });
-        let Some(text) = given(self.force) else {
+        let Some(text) = self.force else {
             return Ok(builder);
         };
-        let (survivor, ended) = force(text).map_err(|error| format!("FORCE: {error}"))?;
+        let (survivor, ended) =
+            force(text).map_err(|error| format!("{}: {error}", self.prefix.variable("force")))?;
         Ok(builder.force_new_cluster_from(survivor, ended))
     }
 

@@ -1,19 +1,21 @@
 //! Opens or creates the store on the chosen log.
 
 use std::any::Any;
-use std::fmt;
 use std::future::poll_fn;
 use std::path::Path;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
+use std::{env, fmt};
 
 use futures_channel::oneshot;
 use proposer::{Journal, threads};
 use store_core::{Changes, Schema, Store};
 
-use crate::admin::{AdminServer, AdminSocket};
+use crate::admin::{AdminServer, AdminSocket, with_settings};
+use crate::place::OpenPlace;
 use crate::settings::log::Log;
+use crate::settings::values::line;
 use crate::settings::{StoreSettings, journal};
 use crate::{Result, input};
 
@@ -36,29 +38,37 @@ impl StoreSettings {
     /// # Blocking
     /// Blocks until the stored state is loaded. In async code, use [`open_until`](Self::open_until).
     pub fn open<S: Schema>(&self) -> Result<OpenStore<S>> {
-        let (socket, store, log): (_, _, Arc<dyn Any + Send + Sync>) = match self.log()? {
+        let (socket, place, store, log): (_, _, _, Arc<dyn Any + Send + Sync>) = match self.log()? {
             Log::Journal(dir) => {
                 let (store, log) = journal::open(self, dir)?;
-                (AdminSocket::new(&store), store, log)
+                (
+                    AdminSocket::new(&store),
+                    OpenPlace::directory(dir)?,
+                    store,
+                    log,
+                )
             }
             #[cfg(feature = "postgres")]
             Log::Postgres(url) => {
-                let log = Arc::new(super::postgres::database(self, url)?.open());
-                let store = self
-                    .start(Arc::clone(&log))
-                    .map_err(super::postgres::advise)?;
-                (AdminSocket::new(&store), store, log)
+                let (store, log, place) = super::postgres::open(self, url)?;
+                (AdminSocket::new(&store), OpenPlace::of(place), store, log)
             }
             #[cfg(feature = "raft")]
             Log::Member(member) => {
                 let log = Arc::new(member.open(self)?);
                 let store = self.start(Arc::clone(&log))?;
-                (AdminSocket::new(&store).member(&log), store, log)
+                let place = OpenPlace::directory(member.dir)?;
+                (AdminSocket::new(&store).member(&log), place, store, log)
             }
         };
-        let advise =
-            |error| format!("{error}. `--admin-socket` or ADMIN_SOCKET names another path");
-        let admin = socket.listen(self.socket()?).map_err(advise)?;
+        let advise = |error| {
+            format!(
+                "{error}. {} names another path",
+                self.prefix.either("admin-socket")
+            )
+        };
+        let socket = with_settings(socket, place, self.prefix.clone());
+        let admin = socket.listen(self.socket_path()?).map_err(advise)?;
         Ok(OpenStore { admin, store, log })
     }
 
@@ -90,6 +100,15 @@ impl StoreSettings {
     /// Creates the data, and returns a report for the operator.
     pub(crate) fn init<S: Schema>(&self, from: Option<&Path>) -> Result<String> {
         let log = self.log()?;
+        let leftover = self.prefix.variable("from-backup");
+        if from.is_none()
+            && env::var_os(&leftover).is_some_and(|it| !line(&it.to_string_lossy()).is_empty())
+        {
+            return Err(format!(
+                "nothing was created: {leftover} is set, but `init` does not read it. Run `init --from BACKUP`, or remove the variable \
+                 to create an empty service"
+            ).into());
+        }
         if let Some(source) = from.filter(|from| input::is_dir(from))
             && !matches!(log, Log::Journal(_))
         {

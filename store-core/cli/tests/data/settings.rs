@@ -28,7 +28,7 @@ struct Program {
 }
 
 /// A word that begins with `./` is a path in the site.
-fn words(site: &Site, line: &str) -> Vec<String> {
+pub(crate) fn words(site: &Site, line: &str) -> Vec<String> {
     let word = |word: &str| {
         word.strip_prefix("./").map_or(word.to_owned(), |name| {
             site.path(name).display().to_string()
@@ -41,11 +41,11 @@ fn words(site: &Site, line: &str) -> Vec<String> {
         .collect()
 }
 
-fn settings(site: &Site, flags: &str) -> StoreSettings {
+pub(crate) fn settings(site: &Site, flags: &str) -> StoreSettings {
     Program::parse_from(words(site, flags)).store
 }
 
-fn init(site: &Site, settings: &StoreSettings, flags: &str) -> Result<String, String> {
+pub(crate) fn init(site: &Site, settings: &StoreSettings, flags: &str) -> Result<String, String> {
     let mut out = Vec::new();
     let result = InitCommand::parse_from(words(site, flags)).run::<Tables>(settings, &mut out);
     result
@@ -53,12 +53,12 @@ fn init(site: &Site, settings: &StoreSettings, flags: &str) -> Result<String, St
         .map_err(|error| error.to_string())
 }
 
-fn refusal(settings: &StoreSettings) -> String {
+pub(crate) fn refusal(settings: &StoreSettings) -> String {
     settings.open::<Tables>().unwrap_err().to_string()
 }
 
 /// Opens a lone member in `data`, with the key of the tests of `MemberSettings`.
-fn member(site: &Site, flags: &str) -> (StoreSettings, OpenStore<Tables>) {
+pub(crate) fn member(site: &Site, flags: &str) -> (StoreSettings, OpenStore<Tables>) {
     loop {
         let flags = format!(
             "{FIRST} --data-dir ./data --tls-dir ./tls --listen-members {} {flags}",

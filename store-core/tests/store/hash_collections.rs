@@ -170,30 +170,37 @@ fn the_order_of_a_whole_collection_is_no_part_of_the_value() {
 /// Sorting each list would separate the keys from their values, and `modify_if_changed` would skip a write.
 #[test]
 fn maps_that_are_written_as_two_lists_differ_if_their_values_are_swapped() {
-    #[derive(Debug)]
-    struct Columns(Map);
+    type Tuples = HashMap<(u8, u8), u8>;
+
+    lists! {
+        keys(map: Tuples) = map.iter().map(|(key, value)| (key.0, key.1.min(*value)));
+        values(map: Tuples) = map.values();
+    }
+
+    #[derive(Debug, Deserialize)]
+    #[serde(from = "(Vec<(u8, u8)>, Vec<u8>)")]
+    struct Columns(Tuples);
 
     impl Serialize for Columns {
         fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
             #[derive(Serialize)]
             struct Both<'a>(
-                #[serde(serialize_with = "keys")] &'a Map,
-                #[serde(serialize_with = "values")] &'a Map,
+                #[serde(serialize_with = "keys")] &'a Tuples,
+                #[serde(serialize_with = "values")] &'a Tuples,
             );
             Both(&self.0, &self.0).serialize(out)
         }
     }
 
-    impl<'de> Deserialize<'de> for Columns {
-        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-            let (keys, values) = <(Vec<u8>, Vec<u8>)>::deserialize(from)?;
-            Ok(Self(keys.into_iter().zip(values).collect()))
+    impl From<(Vec<(u8, u8)>, Vec<u8>)> for Columns {
+        fn from((keys, values): (Vec<(u8, u8)>, Vec<u8>)) -> Self {
+            Self(keys.into_iter().zip(values).collect())
         }
     }
 
+    let columns = |one, other| stow(&Columns([((1, 0), one), ((2, 0), other)].into()));
     for _ in 0..50 {
-        let swapped = stow(&Columns([(1, 4), (2, 3)].into()));
-        assert_ne!(stow(&Columns([(1, 3), (2, 4)].into())), swapped);
+        assert_ne!(columns(3, 4), columns(4, 3));
     }
 }
 

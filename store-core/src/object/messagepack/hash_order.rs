@@ -47,7 +47,8 @@ impl List {
 
     /// Whether its order is also no part of the value. That of a map's keys is, because another list may have the values in that order.
     pub(super) fn is_unordered(self) -> bool {
-        let has_pairs = self.item.starts_with('(');
+        // A key or a value may be a tuple, too. The name of the iterator then contains that of the item.
+        let has_pairs = self.item.starts_with('(') && !self.iterator.contains(self.item);
         self.source().is_some_and(|source| {
             source == Source::Whole || (source == Source::Entries && has_pairs)
         })

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use proposer::{DatabaseProblem, StartError};
+use proposer::StartError;
 use tokio::time::sleep;
 
 use crate::connection::{Session, statement};
@@ -17,6 +17,12 @@ const HEARTBEAT_POLL: Duration = Duration::from_millis(50);
 #[must_use]
 pub fn location(database: &Database) -> (String, Vec<String>) {
     database.target.location()
+}
+
+/// Sets the advice for a login that fails in the client while there is no password.
+pub fn advise_on_password(mut database: Database, advice: String) -> Database {
+    database.target.password_advice = Some(advice);
+    database
 }
 
 /// Whether the schema has the log's tables.
@@ -34,17 +40,17 @@ pub fn has_tables(database: &Database) -> Result<bool, StartError> {
 /// Whether the instance with this ID writes to these tables. A copy of them lists it, too, so this waits for its next heartbeat.
 ///
 /// # Errors
-/// If the database is unavailable.
+/// If the database is unavailable, or has no such tables.
 pub fn has_instance(database: &Database, id: i64) -> Result<bool, StartError> {
     database.run(async |target| {
         let mut session = Session::new(target, None);
         let deadline = Instant::now() + HEARTBEAT_WAIT;
         let mut first = None;
         while Instant::now() < deadline {
-            let row = match session.run(statement!(sql::LAST_HEARTBEAT, id)).await {
-                Err(trouble) if trouble.problem == DatabaseProblem::NoTables => None,
-                rows => rows?.pop(),
-            };
+            let row = session
+                .run(statement!(sql::LAST_HEARTBEAT, id))
+                .await?
+                .pop();
             let Some(row) = row else { break };
             let seen: SystemTime = row.try_get("seen_at")?;
             if *first.get_or_insert(seen) != seen {

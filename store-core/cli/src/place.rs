@@ -61,10 +61,16 @@ impl Place {
     }
 }
 
-/// Returns the absolute path of a directory, without symbolic links if it exists.
+/// Returns the absolute path of a directory, without symbolic links as far as it exists.
 pub(crate) fn full_name(dir: &Path) -> String {
-    let full = fs::canonicalize(dir).or_else(|_| path::absolute(dir));
-    full.as_deref().unwrap_or(dir).display().to_string()
+    let dir = path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+    let resolve = |part: &Path| {
+        let mut full = fs::canonicalize(part).ok()?;
+        full.extend(dir.strip_prefix(part).ok()?);
+        Some(full)
+    };
+    let full = dir.ancestors().find_map(resolve);
+    full.as_ref().unwrap_or(&dir).display().to_string()
 }
 
 pub(crate) fn id_of(directory: &Metadata) -> String {

@@ -1,5 +1,6 @@
 //! Finds the host that takes writes, logs in, and checks the server's settings.
 
+use std::error::Error as _;
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -34,6 +35,7 @@ pub(crate) struct Target {
     pub(crate) schema: String,
     pub(crate) quoted_schema: String,
     pub(crate) password: Option<Password>,
+    pub(crate) password_advice: Option<String>,
     pub(crate) options: PostgresOptions,
     may_prepare: MayPrepare,
     /// The host and the address that have worked last, which are tried first.
@@ -62,6 +64,7 @@ impl Target {
             schema: schema.to_owned(),
             quoted_schema: format!("\"{}\"", schema.replace('"', "\"\"")),
             password: None,
+            password_advice: None,
             options: PostgresOptions::default(),
             last_server: Arc::default(),
         })
@@ -195,7 +198,19 @@ impl Target {
                 Err(error) => first_error = first_error.or(Some(error)),
             }
         }
-        Err(first_error.expect("each mode has an attempt").into())
+        let error = first_error.expect("each mode has an attempt");
+        // The client has no type for a missing password, but it is neither the server's error nor the network's.
+        let is_own =
+            error.as_db_error().is_none() && error.source().is_some_and(|it| !it.is::<io::Error>());
+        let mut trouble = Trouble::from(error);
+        if let Some(advice) = self
+            .password_advice
+            .as_ref()
+            .filter(|_| is_own && config.get_password().is_none())
+        {
+            trouble.what = format!("{trouble}. {advice}");
+        }
+        Err(trouble)
     }
 
     async fn check_settings(&self, connection: &Connection) -> Result {

@@ -152,6 +152,10 @@ impl Status {
         self.cluster.as_ref()?.member.parse().ok()
     }
 
+    pub(crate) const fn is_replicated(&self) -> bool {
+        self.cluster.is_some()
+    }
+
     /// Whether this is a member whose cluster has one of these addresses, or which has no cluster yet.
     pub(crate) fn may_have_member_among<'a>(
         &self,

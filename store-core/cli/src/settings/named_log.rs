@@ -1,7 +1,7 @@
 //! Keeps a subcommand from a service that has another log than the one which its settings name.
 //!
-//! Each part that the settings name must fit: the directory, the members, the URL and the schema. With the service's own spelling, the
-//! check needs neither the disk nor the database, so a rescue works when those are gone.
+//! The directory identifies a journal or a member, and the URL and the schema identify a log in a database. With the service's own
+//! spelling, the check needs neither the disk nor the database, so a rescue works when those are gone.
 
 use std::fs;
 use std::path::Path;
@@ -27,15 +27,16 @@ pub(super) fn check(settings: &StoreSettings, socket: &Path) -> Result {
     let Some(place) = &status.place else {
         return Ok(());
     };
-    let doubt = match fits(settings, place, &status) {
+    let named = describe(settings);
+    let remark = match fits(settings, place, &status) {
         Ok(true) => return Ok(()),
+        Ok(false) if named == place.to_string() => ", which is another one of that name".to_owned(),
         Ok(false) => String::new(),
-        Err(error) => format!(" They may be the same log, but checking that has failed: {error}."),
+        Err(error) => format!(". They may be the same log, but checking that has failed: {error}"),
     };
     Err(format!(
-        "nothing was done: the settings name {}, but the service at {} has {place}.{doubt} To reach the named log, start its service with \
-         a socket of its own, and set {} to that. To reach this service, give the command the settings of the service",
-        describe(settings),
+        "nothing was done: the settings name {named}, but the service at {} has {place}{remark}. To reach this service, give the command \
+         the settings of the service. To reach the named log, start its service with a socket of its own, and set {} to that",
         socket.display(),
         settings.prefix.either("admin-socket")
     )
@@ -53,7 +54,12 @@ const fn names_database(flags: &Flags) -> bool {
 fn fits(settings: &StoreSettings, place: &Place, status: &Status) -> Result<bool> {
     let flags = &settings.flags;
     match (place, &flags.data_dir) {
-        (Place::Directory { .. }, _) if names_database(flags) => Ok(false),
+        (Place::Directory { .. }, _) if describe_database(settings).is_some() => Ok(false),
+        (Place::Directory { .. }, _) if !flags.members.is_empty() && !status.is_replicated() => {
+            Ok(false)
+        }
+        // The URL is that of the program's own database.
+        (Place::Directory { .. }, _) if !names_directory(flags) => Ok(true),
         (Place::Directory { path, id }, Some(dir)) => is_directory(dir, path, id),
         (Place::Directory { path, id }, None) => {
             let listed = flags.members.iter().map(|(_, address)| &**address);
@@ -80,19 +86,30 @@ fn is_directory(named: &Path, path: &str, id: &str) -> Result<bool> {
 
 fn describe(settings: &StoreSettings) -> String {
     let flags = &settings.flags;
-    let mut parts = Vec::new();
-    if let Some(dir) = &flags.data_dir {
-        parts.push(format!("directory {:?}", full_name(dir)));
-    } else if !flags.members.is_empty() {
-        let addresses: Vec<_> = flags.members.iter().map(|(_, at)| &**at).collect();
-        parts.push(format!("the members at {}", addresses.join(",")));
-    }
-    if names_database(flags) {
-        let schema = flags.database_schema.as_ref();
-        let text = schema.map_or("a schema".to_owned(), |name| format!("schema {name:?}"));
-        #[cfg(feature = "postgres")]
-        let text = text + &super::postgres::describe_url(settings);
-        parts.push(text);
+    let dir = flags
+        .data_dir
+        .as_ref()
+        .map(|dir| format!("directory {:?}", full_name(dir)));
+    let addresses: Vec<_> = flags.members.iter().map(|(_, at)| &**at).collect();
+    let members =
+        (!addresses.is_empty()).then(|| format!("the members at {}", addresses.join(",")));
+    let parts: Vec<_> = [dir, members, describe_database(settings)]
+        .into_iter()
+        .flatten()
+        .collect();
+    if parts.is_empty() {
+        return format!("a database in {}", settings.prefix.both("database-url"));
     }
     parts.join(" and ")
+}
+
+/// Returns `None` without a schema and without a URL that this program could use.
+fn describe_database(settings: &StoreSettings) -> Option<String> {
+    let schema = settings.flags.database_schema.as_ref();
+    let schema = schema.map(|name| format!("schema {name:?}"));
+    #[cfg(feature = "postgres")]
+    if let Some(database) = super::postgres::describe_url(settings) {
+        return Some(schema.map_or(database.clone(), |schema| format!("{schema} of {database}")));
+    }
+    schema
 }

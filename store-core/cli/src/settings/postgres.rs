@@ -1,8 +1,8 @@
 //! Finds the database, and opens or creates the log's tables.
 
-use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
+use std::net::ToSocketAddrs as _;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ pub(super) fn open<S: Schema>(
     let database = database(settings, url, schema)?;
     let log = Arc::new(database.open());
     let store = settings.start(Arc::clone(&log));
-    let store = store.map_err(|error| advise(settings, &database, error))?;
+    let store = store.map_err(advise)?;
     Ok((store, log, place(&database, schema)))
 }
 
@@ -41,9 +41,8 @@ pub(super) fn init<S: Schema>(
 ) -> Result<String> {
     let schema = schema(settings, url)?;
     let database = database(settings, url, schema)?;
-    let advise = |error| advise(settings, &database, error);
     if let Err(flaw) = expect_plain_name(schema, &settings.prefix.both("database-schema"))
-        && !probe::has_tables(&database).map_err(advise)?
+        && !probe::has_tables(&database)?
     {
         return Err(flaw);
     }
@@ -83,23 +82,25 @@ pub(super) fn is_named(
     let Some(url) = &settings.flags.database_url else {
         return Ok(true);
     };
+    // During an outage, nobody can tell whether a log has the name with the line break.
+    if schema.is_some_and(|it| it != name)
+        && self::schema(settings, &url.0).is_ok_and(|it| it != name)
+    {
+        return Ok(false);
+    }
     let (named, named_servers) = probe::location(&Database::new(&url.0, name)?);
-    if named == *own && named_servers.iter().any(|it| servers.contains(it)) {
+    if named == *own && have_common_server(&named_servers, servers) {
         return Ok(true);
     }
     let database = database(settings, &url.0, name)?;
-    let is_there = instance.map_or(Ok(false), |id| probe::has_instance(&database, id));
-    Ok(is_there.map_err(|error| advise(settings, &database, error))?)
+    Ok(instance.map_or(Ok(false), |id| probe::has_instance(&database, id))?)
 }
 
-/// Returns the words that follow the name of the schema, if the settings have a URL.
-pub(super) fn describe_url(settings: &StoreSettings) -> String {
-    let url = settings.flags.database_url.as_ref();
-    let Some(Ok(database)) = url.map(|url| Database::new(&url.0, "any")) else {
-        return String::new();
-    };
-    let (name, servers) = probe::location(&database);
-    format!(" of database {name:?} at {}", servers.join(","))
+/// Names the database and the servers of the settings. `None` if they have no usable URL.
+pub(super) fn describe_url(settings: &StoreSettings) -> Option<String> {
+    let url = settings.flags.database_url.as_ref()?;
+    let (name, servers) = probe::location(&Database::new(&url.0, "any").ok()?);
+    Some(format!("database {name:?} at {}", servers.join(",")))
 }
 
 fn place(database: &Database, schema: &str) -> Place {
@@ -119,7 +120,7 @@ fn schema<'a>(settings: &'a StoreSettings, url: &str) -> Result<&'a str> {
     };
     if given != line(given)
         && let Ok(literal) = database(settings, url, given)
-        && probe::has_tables(&literal).map_err(|error| advise(settings, &literal, error))?
+        && probe::has_tables(&literal)?
     {
         return Ok(given);
     }
@@ -135,7 +136,12 @@ fn database(settings: &StoreSettings, url: &str, schema: &str) -> Result<Databas
         settings.flags.database_password.clone(),
         settings.flags.database_password_file.clone(),
     ) {
-        (None, None) => Ok(database),
+        (None, None) => {
+            let [text, file] = ["database-password", "database-password-file"]
+                .map(|it| settings.prefix.variable(it));
+            let advice = format!("If the server needs a password, set {text} or {file}");
+            Ok(probe::advise_on_password(database, advice))
+        }
         _ if database.has_password_in_url() => Err(
             "the URL has a password, and another setting has one, too; remove one of them".into(),
         ),
@@ -168,32 +174,33 @@ fn read_password(file: &Path) -> io::Result<String> {
     Ok(password.to_owned())
 }
 
-/// Names the subcommands and the settings in the library's advice.
-fn advise(settings: &StoreSettings, database: &Database, mut error: StartError) -> StartError {
-    let StartError::Database { problem, what, .. } = &mut error else {
-        return error;
-    };
-    let flags = &settings.flags;
-    let has_password = flags.database_password.is_some()
-        || flags.database_password_file.is_some()
-        || database.has_password_in_url();
-    match problem {
-        DatabaseProblem::NoTables => {
-            *what = format!(
-                "there is no log here; check the host, the database and the schema. An instance that still runs may have the only copy \
-                 of the data, so first save its state with `backup --allow-stale`. {IF_MISSING}"
-            );
-        }
-        // The client has no typed error for a missing password.
-        DatabaseProblem::Unavailable if !has_password => {
-            let [text, file] = ["database-password", "database-password-file"]
-                .map(|it| settings.prefix.variable(it));
-            _ = write!(
-                what,
-                ". If the server needs a password, set {text} or {file}"
-            );
-        }
-        _ => {}
+/// Names the subcommands in the advice for missing tables.
+fn advise(mut error: StartError) -> StartError {
+    if let StartError::Database {
+        problem: DatabaseProblem::NoTables,
+        what,
+        ..
+    } = &mut error
+    {
+        *what = format!(
+            "there is no log here; check the host, the database and the schema. An instance that still runs may have the only copy of \
+             the data, so first save its state with `backup --allow-stale`. {IF_MISSING}"
+        );
     }
     error
+}
+
+/// Whether two lists of `HOST:PORT` have a server in common, by its name or by its address.
+fn have_common_server(one: &[String], other: &[String]) -> bool {
+    let addresses = |servers: &[String]| -> Vec<_> {
+        let resolve = |server: &String| {
+            let (host, port) = server.rsplit_once(':')?;
+            (host, port.parse().ok()?).to_socket_addrs().ok()
+        };
+        servers.iter().filter_map(resolve).flatten().collect()
+    };
+    one.iter().any(|it| other.contains(it)) || {
+        let known = addresses(other);
+        addresses(one).iter().any(|it| known.contains(it))
+    }
 }

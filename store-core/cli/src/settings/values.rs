@@ -104,13 +104,12 @@ pub(crate) fn expect_plain_name(name: &str, setting: &str) -> Result {
     } else {
         return Ok(());
     };
-    Err(format!("nothing was created: {setting} is {name:?}; remove {flaw}").into())
+    Err(format!("nothing was created: {setting} has the name {name:?}; remove {flaw}").into())
 }
 
-/// Like [`expect_plain_name`], unless the directory exists.
+/// Like [`expect_plain_name`], for a path and for each of its parts that does not exist.
 pub(crate) fn expect_plain_dir(dir: &Path, setting: &str) -> Result {
-    if dir.exists() {
-        return Ok(());
-    }
-    expect_plain_name(&dir.to_string_lossy(), setting)
+    let missing = dir.ancestors().take_while(|it| !it.exists());
+    let mut names = missing.flat_map(|it| [it.as_os_str(), it.file_name().unwrap_or_default()]);
+    names.try_for_each(|name| expect_plain_name(&name.to_string_lossy(), setting))
 }

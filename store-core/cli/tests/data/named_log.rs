@@ -86,6 +86,7 @@ fn a_journal_is_reached_under_each_name_of_its_directory_and_no_other() {
         "--data-dir ./link/",
         "--data-dir ./trial/../live",
         "--data-dir ./live --database-url=",
+        "--database-url mysql://shop",
     ];
     let others = [
         ("--data-dir ./trial", "trial"),
@@ -96,6 +97,7 @@ fn a_journal_is_reached_under_each_name_of_its_directory_and_no_other() {
             "db:5432",
         ),
         (FIRST, "a:1"),
+        ("--data-dir ./live --members 7=a:1", "a:1"),
     ];
     assert_reached_only_by(&site, &open, &directory(&site.path("live")), &same, &others);
 
@@ -108,10 +110,10 @@ fn a_journal_is_reached_under_each_name_of_its_directory_and_no_other() {
         )
     };
     fs::rename(site.path("live"), site.path("moved")).unwrap();
-    rescue("./live").unwrap();
+    rescue("./trial/../live").unwrap();
     rescue("./moved").unwrap();
     fs::rename(site.path("trial"), site.path("live")).unwrap();
-    rescue("./live").unwrap_err();
+    assert_has(&rescue("./live").unwrap_err(), "another one of that name");
 }
 
 #[test]
@@ -187,6 +189,7 @@ fn an_instance_is_reached_through_each_host_of_its_database_and_no_other() {
 
     server.crash();
     rescue(&live).unwrap();
+    rescue(&live.replace("127.0.0.1", "localhost")).unwrap();
     assert_has(&rescue(&proxied).unwrap_err(), "checking that has failed");
 }
 

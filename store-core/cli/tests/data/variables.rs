@@ -9,6 +9,7 @@ use proposer_testing::PostgresServer;
 use store_cli::{MemberSettings, StoreCommand, StoreSettings, VariablePrefix as _};
 use store_core::Store;
 
+use crate::settings::settings;
 use crate::support::{Site, Tables, assert_has, fill};
 
 const KEY: [u8; 32] = [7; 32];
@@ -136,7 +137,15 @@ fn each_variable_may_end_in_a_line_break_and_an_empty_flag_overrides_it() {
 #[test]
 fn no_directory_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
     let site = site_or_program();
-    for name in ["\"data\"", "'data'", "data ", " data", "data\t\n"] {
+    for name in [
+        "\"data\"",
+        "'data'",
+        "data ",
+        " data",
+        "data\t\n",
+        "\"data\"/a",
+        "data /",
+    ] {
         for words in ["jobs|init", "jobs|--members=1=a:1|--address=a:1"] {
             assert_has(
                 &run(&site, words, &[("DATA_DIR", name)]),
@@ -166,7 +175,7 @@ fn no_schema_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
     };
     server.sql("create role jobs login superuser password 'sesame'");
     let url = format!("postgres://jobs@127.0.0.1:{}/postgres", server.port());
-    let run = |words, schema| {
+    let run = |words, schema: &str| {
         let variables = [
             ("DATABASE_URL", &*url),
             ("DATABASE_PASSWORD", "sesame\n"),
@@ -185,6 +194,17 @@ fn no_schema_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
         fill(&Store::new(database.create()).unwrap());
         assert_has(&run("jobs", name), "opened version 3");
         assert_has(&run("jobs|init", name), "exist already");
+    }
+
+    // Both logs exist, so the line break tells them apart.
+    run("jobs|init", "old");
+    let flags =
+        format!("--database-url {url} --database-password sesame --admin-socket ./admin.sock");
+    let open =
+        |name| settings(&site, &format!("{flags} --database-schema {name}")).open::<Tables>();
+    for (name, expected) in [("old", "nothing was done"), ("new", "schema \"new\"")] {
+        let _open = open(name).unwrap();
+        assert_has(&run("jobs|status", &format!("{name}\n")), expected);
     }
 }
 

@@ -107,3 +107,18 @@ fn a_repeated_call_finishes_on_a_log_that_hides_its_limit_and_loses_portions() {
     assert_eq!(contents(&store.view()), "");
     assert_eq!(store.delete_cascade::<Host>("a").unwrap().count, 0);
 }
+
+/// Regression: the objects kept the order that they had as a cycle, so a target could go before its referrer.
+#[test]
+fn a_cycle_that_is_opened_between_two_portions_is_deleted_from_its_referrer() {
+    for (target, referrer) in [(0, 1), (1, 0)] {
+        let store = chain(20);
+        outcome(&store, |tx| tx.upsert(machine(0, "a").needing(&[1])));
+        outcome(&store, |tx| tx.upsert(machine(1, "a").needing(&[0])));
+        portion(&store);
+        outcome(&store, |tx| tx.upsert(machine(target, "a")));
+        let changes: Vec<_> = (0..4).map(|_| portion(&store)).collect();
+        let expected = format!("-machine {referrer}, -machine {target}");
+        assert!(changes.join(", ").contains(&expected), "{changes:?}");
+    }
+}

@@ -9,11 +9,12 @@ use proposer::{LogPosition, RestoreError};
 use tokio::sync::mpsc;
 
 use crate::connection::statement;
-use crate::state::{Shared, lock};
+use crate::error::{Error, Result};
+use crate::shared::Shared;
+use crate::state::State;
 use crate::tables::row::{Cursor, PART_BYTES, incomplete, missing, signed};
 use crate::tables::seal::{Seal, random};
 use crate::tables::sql;
-use crate::trouble::{Result, Trouble};
 
 const PURPOSE: &str = "checkpoint";
 /// The parts that one statement reads. As many again may wait for the replica.
@@ -47,7 +48,7 @@ impl Checkpoint {
         })
     }
 
-    /// Gives the state to the replica, and returns its position. The courier fetches the next parts meanwhile.
+    /// Gives the state to the replica, and returns its position. The control thread fetches the next parts meanwhile.
     pub(crate) fn load(
         &self,
         shared: &Shared,
@@ -56,21 +57,23 @@ impl Checkpoint {
         let Some(id) = self.id else {
             return Ok(Ok(replica.log_position()));
         };
-        let (bulk, seal, count) = (shared.bulk().clone(), shared.seal().clone(), self.parts);
+        let bulk = shared.bulk().clone();
+        let seal = shared.seal().clone();
+        let count = self.parts;
         let (sender, parts) = mpsc::channel(PARTS_AT_ONCE);
         let fetch = async move |sender: &mpsc::Sender<_>| {
             for first in (0..count).step_by(PARTS_AT_ONCE) {
                 let end = count.min(first + signed(PARTS_AT_ONCE));
                 let rows = bulk
-                    .run(statement!(sql::READ_PARTS, id, first, end))
+                    .read(statement!(sql::READ_PARTS, id, first, end))
                     .await?;
                 if signed(rows.len()) != end - first {
                     return Err(
-                        match Self::of(&bulk.run(statement!(sql::CHECKPOINT)).await?)?.id {
+                        match Self::of(&bulk.read(statement!(sql::CHECKPOINT)).await?)?.id {
                             Some(current) if current == id => {
-                                Trouble::damaged("a part of the checkpoint is missing")
+                                Error::damaged("a part of the checkpoint is missing")
                             }
-                            _ => Trouble::unavailable(
+                            _ => Error::unavailable(
                                 "the checkpoint was replaced while this instance was reading it",
                             ),
                         },
@@ -83,23 +86,23 @@ impl Checkpoint {
                     sender
                         .send(Ok(content.into_owned()))
                         .await
-                        .map_err(|_| Trouble::stopped())?;
+                        .map_err(|_| Error::stopped())?;
                 }
             }
             Ok(())
         };
         shared.bulk().runtime.spawn(async move {
-            if let Err(trouble) = fetch(&sender).await {
-                _ = sender.send(Err(trouble)).await;
+            if let Err(error) = fetch(&sender).await {
+                _ = sender.send(Err(error)).await;
             }
         });
         let mut from = Loading {
             parts,
             part: io::Cursor::default(),
-            trouble: None,
+            error: None,
         };
         let restored = replica.restore(&mut from);
-        from.trouble.map_or(Ok(restored), Err)
+        from.error.map_or(Ok(restored), Err)
     }
 }
 
@@ -107,7 +110,7 @@ struct Loading {
     parts: mpsc::Receiver<Result<Vec<u8>>>,
     part: io::Cursor<Vec<u8>>,
     /// The replica may report it as damage.
-    trouble: Option<Trouble>,
+    error: Option<Error>,
 }
 
 impl Read for Loading {
@@ -115,12 +118,12 @@ impl Read for Loading {
         if self.part.position() == self.part.get_ref().len() as u64 {
             match self.parts.blocking_recv() {
                 Some(Ok(part)) => self.part = io::Cursor::new(part),
-                Some(Err(trouble)) => self.trouble = Some(trouble),
+                Some(Err(error)) => self.error = Some(error),
                 None => {}
             }
         }
-        match &self.trouble {
-            Some(trouble) => Err(io::Error::other(trouble.clone())),
+        match &self.error {
+            Some(error) => Err(io::Error::other(error.clone())),
             None => self.part.read(into),
         }
     }
@@ -132,7 +135,8 @@ pub(crate) fn write_parts(
     save: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     write: &mut dyn FnMut(i64, Vec<u8>) -> Result,
 ) -> io::Result<(i64, i64)> {
-    let (mut count, mut bytes) = (0, 0);
+    let mut count = 0;
+    let mut bytes = 0;
     let mut out = Saving {
         part: Vec::new(),
         write: &mut |content| {
@@ -182,17 +186,18 @@ pub(crate) fn save(
     term: i64,
     cursor: Cursor,
 ) -> io::Result<Checkpoint> {
-    let (bulk, id) = (shared.bulk(), random());
+    let bulk = shared.bulk();
+    let id = random();
     let lead = |statement| {
-        let row = bulk.query(statement)?.pop();
-        row.ok_or_else(|| Trouble::unavailable("this instance no longer leads"))
+        let row = bulk.write(statement)?.pop();
+        row.ok_or_else(|| Error::unavailable("this instance no longer leads"))
     };
     let make_room = || -> Result {
         let begun = lead(statement!(sql::BEGIN_CHECKPOINT, term, id))?;
-        while !bulk.query(statement!(sql::REMOVE_PARTS))?.is_empty() {}
+        while !bulk.write(statement!(sql::REMOVE_PARTS))?.is_empty() {}
         let replaced = begun.try_get::<_, i64>("first_seq")?..begun.try_get("checkpoint_seq")?;
         for first in replaced.step_by(ROWS_AT_ONCE.into()) {
-            bulk.query(statement!(
+            bulk.write(statement!(
                 sql::REMOVE_ROWS,
                 first,
                 first + i64::from(ROWS_AT_ONCE)
@@ -208,7 +213,7 @@ pub(crate) fn save(
         |out| replica.save(out).map(drop),
         write,
     )?;
-    let newest = *lock(&shared.cursor);
+    let newest = shared.look(State::anchor);
     let publish = statement!(
         sql::PUBLISH,
         term,

@@ -7,13 +7,13 @@ use std::{fmt, thread};
 use proposer::{DatabaseProblem, Key, Payload, StartError};
 
 use crate::connection::Target;
-use crate::courier::new_runtime;
+use crate::control::new_runtime;
 use crate::driver::Plan;
+use crate::error::Error;
 use crate::instance::start_error;
 use crate::log::Postgres;
 use crate::options::PostgresOptions;
 use crate::setup::{self, Origin};
-use crate::trouble::Trouble;
 
 /// A schema in a PostgreSQL database, which holds the log of one service. Making this value connects to nothing.
 #[derive(Clone)]
@@ -32,15 +32,16 @@ impl Database {
     /// If the URL is malformed or has an unknown parameter, or the name is empty or longer than 63 bytes. No error quotes the URL.
     pub fn new(url: &str, schema: &str) -> Result<Self, StartError> {
         let target = Target::new(url, schema);
-        let target = target
-            .map_err(|trouble| start_error("the address of the database".to_owned(), trouble))?;
+        let target =
+            target.map_err(|error| start_error("the address of the database".to_owned(), error))?;
         Ok(Self { target, key: None })
     }
 
     /// Asks `password` before each login, instead of using the one in the URL. Use it for a file that is renewed, or for a provider's
     /// token.
     ///
-    /// It runs on a thread of the log, and may block. Its error is shown, so it must not contain the password.
+    /// It runs on a thread of the log, and may block, but needs a timeout: after four calls that hang, no login succeeds. Its error is
+    /// shown, so it must not contain the password.
     pub fn password(
         mut self,
         password: impl Fn() -> io::Result<String> + Send + Sync + 'static,
@@ -111,7 +112,7 @@ impl Database {
         self.run(async |target| {
             let old = self.key.as_ref();
             let old =
-                old.ok_or_else(|| Trouble::new(DatabaseProblem::Key, "give the current key, too"))?;
+                old.ok_or_else(|| Error::new(DatabaseProblem::Key, "give the current key, too"))?;
             setup::change_key(target, old, new).await
         })
     }
@@ -119,10 +120,10 @@ impl Database {
     /// Does some work without an instance, and waits for it.
     pub(crate) fn run<T: Send>(
         &self,
-        work: impl AsyncFnOnce(&Arc<Target>) -> Result<T, Trouble> + Send,
+        work: impl AsyncFnOnce(&Arc<Target>) -> Result<T, Error> + Send,
     ) -> Result<T, StartError> {
         let run = || {
-            let runtime = new_runtime().map_err(|error| Trouble::unavailable(error.to_string()))?;
+            let runtime = new_runtime().map_err(|error| Error::unavailable(error.to_string()))?;
             let result = runtime.block_on(work(&Arc::new(self.target.clone())));
             runtime.shutdown_background();
             result
@@ -130,7 +131,7 @@ impl Database {
         // The caller's thread may belong to another runtime.
         let result = thread::scope(|scope| scope.spawn(run).join());
         let result = result.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        result.map_err(|trouble| start_error(self.target.place(), trouble))
+        result.map_err(|error| start_error(self.target.place(), error))
     }
 }
 

@@ -1,39 +1,39 @@
-//! The thread that reads and writes the log, and calls the replica. It waits for the server in a runtime of its own, because a detour
-//! through another thread would slow each commit. The replica's code runs outside of that runtime.
+//! The thread that carries out the actions of the [state](crate::state): it reads and writes the log, and calls the replica. It waits for
+//! the server in a runtime of its own, because a detour through another thread would slow each commit. The replica's code runs outside of
+//! that runtime.
 //!
 //! | file | its part |
 //! |---|---|
-//! | `follow` | reads and applies what is committed |
-//! | `elect` | stands for election, and gives the leadership up |
-//! | `append` | writes the leader's proposals |
+//! | `calls` | calls the replica |
+//! | `append` | sends the leader's rows |
 //! | `compact` | decides when the leader saves a checkpoint |
 
 mod append;
+mod calls;
 mod compact;
-mod elect;
-mod follow;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, mpsc};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use proposer::erased::Replica;
-use proposer::{AbortReason, Key, Peer};
+use proposer::{AbortReason, DatabaseProblem, Key};
 use tokio::runtime::Runtime;
-use tokio::time::{sleep, timeout, timeout_at};
-use tokio_postgres::Row;
+use tokio::time::{timeout, timeout_at};
 
+use self::append::Appender;
 use self::compact::Compactor;
-use crate::connection::{Session, Statement, statement};
-use crate::courier::{Courier, new_runtime};
+use crate::checkpoint::Checkpoint;
+use crate::connection::{Reach, Session, statement};
+use crate::control::{Control, new_runtime};
+use crate::error::{Error, Result};
+use crate::options::millis;
 use crate::setup::{Creation, Origin, identify};
-use crate::state::bulk::until_stop;
-use crate::state::intake::Errand;
-use crate::state::{POLL, Shared, lock, tail};
-use crate::tables::row::Reader;
+use crate::shared::bulk::until_stop;
+use crate::shared::{Shared, lock, tail};
+use crate::state::{Action, State};
+use crate::tables::row::{Batch, Cursor};
 use crate::tables::sql;
-use crate::trouble::{Result, Trouble};
 
 /// A checkpoint may be replaced while a start reads it.
 const LOAD_ATTEMPTS: usize = 3;
@@ -49,18 +49,8 @@ struct Driver<'a> {
     runtime: &'a Runtime,
     session: Session,
     replica: Arc<Replica>,
-    /// Its cursor is the last row that the replica has got.
-    reader: Reader,
     is_starting: bool,
-    /// The term that the replica was told to lead. The intake may be closed already.
-    term: Option<i64>,
-    /// The leader that the replica was last told of.
-    followed: Option<Peer>,
-    /// After a hand-over, this instance leaves the election to the others until then.
-    abstains_until: Instant,
-    has_warned_of_abstention: bool,
-    last_news: Instant,
-    next_poll: Instant,
+    appender: Appender,
     compactor: Compactor,
 }
 
@@ -72,27 +62,21 @@ pub(crate) fn run(
     report: &mpsc::Sender<Result>,
 ) {
     shared.adopt_thread();
-    let (mut courier, runtime) =
-        match Courier::start(shared).and_then(|it| Ok((it, new_runtime()?))) {
+    let (mut control, runtime) =
+        match Control::start(shared).and_then(|it| Ok((it, new_runtime()?))) {
             Ok(both) => both,
-            Err(error) => return drop(report.send(Err(Trouble::unavailable(error.to_string())))),
+            Err(error) => return drop(report.send(Err(Error::unavailable(error.to_string())))),
         };
     let mut driver = Driver {
         shared,
         runtime: &runtime,
-        session: Session::new(&shared.target, None),
+        session: Session::new(&shared.dialer, Reach::ChosenServer, None),
         replica,
-        reader: Reader::default(),
         is_starting: true,
-        term: None,
-        followed: None,
-        abstains_until: Instant::now(),
-        has_warned_of_abstention: false,
-        last_news: Instant::now(),
-        next_poll: Instant::now(),
+        appender: Appender::default(),
         compactor: Compactor::new(&shared.target.options),
     };
-    let started = guarded(|| driver.start(plan, &mut courier));
+    let started = guarded(|| driver.start(plan, &mut control));
     _ = report.send(started.clone());
     let failure = started
         .clone()
@@ -104,185 +88,232 @@ pub(crate) fn run(
         tracing::error!("{}: {reason}", shared.target.place());
         _ = catch_unwind(AssertUnwindSafe(|| driver.replica.end(reason.clone())));
     }
-    driver.finish(courier, &reason);
+    driver.finish(control);
     runtime.shutdown_background();
 }
 
 fn guarded(work: impl FnOnce() -> Result) -> Result {
-    let panicked = |_| Err(Trouble::incompatible("the log's thread has panicked"));
+    let panicked = |_| Err(Error::incompatible("the log's thread has panicked"));
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(panicked)
 }
 
 impl Driver<'_> {
-    /// Runs a statement. A stop does not wait for it.
-    fn query(&mut self, statement: Statement) -> Result<Vec<Row>> {
-        let answer = until_stop(
-            self.shared.is_stopping.subscribe(),
-            self.session.run(statement),
-        );
-        self.runtime.block_on(answer)
+    /// A stop does not wait for this work.
+    fn wait_for<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
+        self.runtime
+            .block_on(until_stop(self.shared.is_stopping.subscribe(), work))
     }
 
-    fn start(&mut self, Plan { origin, key }: Plan, courier: &mut Courier) -> Result {
-        let (shared, target, key) = (self.shared, &*self.shared.target, key.as_ref());
+    fn start(&mut self, Plan { origin, key }: Plan, control: &mut Control) -> Result {
+        let shared = self.shared;
+        let target = &*shared.target;
         target.options.check()?;
-        let formats = lock(&shared.roster).formats();
         let creation = Creation {
             runtime: self.runtime,
             target,
-            key,
+            key: key.as_ref(),
             replica: &*self.replica,
-            formats,
+            formats: (shared.payloads.formats)(),
         };
         match origin {
             Origin::Existing => {}
-            Origin::Empty => creation.run(&mut self.session, None)?,
-            Origin::Backup(from) => creation.run(&mut self.session, Some(from))?,
+            Origin::Empty => creation.run(&self.session, None)?,
+            Origin::Backup(from) => creation.run(&self.session, Some(from))?,
         }
-        let identity = until_stop(
-            shared.is_stopping.subscribe(),
-            identify(target, &mut self.session, key),
-        );
-        let (seal, _) = self.runtime.block_on(identity)?;
+        let (seal, _) = self.wait_for(identify(target, &self.session, key.as_ref()))?;
         shared.seal.get_or_init(|| seal);
         for attempts_left in (0..LOAD_ATTEMPTS).rev() {
             match self.load_checkpoint() {
-                Err(trouble) if attempts_left > 0 && !trouble.is_fatal() => {}
+                Err(error) if attempts_left > 0 && !error.is_fatal() => {}
                 loaded => {
                     loaded?;
                     break;
                 }
             }
         }
-        self.pull()?;
+        self.run_until_idle()?.ok_or_else(Error::stopped)?;
         self.is_starting = false;
         *lock(&shared.history) = tail(self.replica.log_position());
         // Its first call may take long.
         self.replica.state_bytes();
         self.replica.follow(None);
-        self.beat()?;
+        self.wait_for(shared.send_heartbeat(&self.session))?;
+        shared.decide(|state, _, _| state.end_start());
+        control.begin();
         // A lost election is repeated later, like any other.
-        let refreshed = self.refresh();
-        courier.begin();
-        self.outwait(refreshed)
+        let result = self.run_until_idle();
+        self.outwait(result).map(drop)
     }
 
-    /// Returns after a stop, once all proposals have ended, or with a fatal trouble.
+    /// Returns after a stop, once all proposals have ended, or with a fatal error.
     fn work(&mut self) -> Result {
         loop {
-            let stepped = self.step();
-            self.outwait(stepped)?;
-            if self.shared.is_stopping() && lock(&self.shared.intake).is_empty() {
+            let result = self.run_until_idle();
+            let Some(end) = self.outwait(result)? else {
                 return Ok(());
+            };
+            self.compactor.poll(self.shared, &self.replica);
+            self.session.close_if_stale();
+            self.runtime.block_on(async {
+                _ = timeout_at(end.into(), self.shared.driver.notified()).await;
+            });
+        }
+    }
+
+    /// Gives the state an error that passes. Returns a fatal one.
+    fn outwait(&self, result: Result<Option<Instant>>) -> Result<Option<Instant>> {
+        match result {
+            Err(error) if !error.is_fatal() => self.shared.decide(|state, now, effects| {
+                state.fail(error, now, effects);
+                Ok(Some(now))
+            }),
+            other => other,
+        }
+    }
+
+    /// Carries out actions until there is none. Returns the time of the next one, or `None` after the end.
+    fn run_until_idle(&mut self) -> Result<Option<Instant>> {
+        let shared = self.shared;
+        loop {
+            let applied = self.replica.log_position();
+            match shared.decide(|state, now, effects| state.next(applied, now, effects)) {
+                Action::Wait(end) => return Ok(Some(end)),
+                Action::End => return Ok(None),
+                Action::Call(call) => self.call(call)?,
+                Action::Read(cursor) => self.read(cursor)?,
+                Action::List => self.wait_for(shared.send_heartbeat(&self.session))?,
+                Action::Elect { seen, least } => self.elect(seen, least)?,
+                Action::Prepare { term, needs_epoch } => self.prepare(term, needs_epoch)?,
+                Action::Encode(row, entry) => self.appender.encode(shared, &row, entry)?,
+                Action::Append {
+                    rows,
+                    since,
+                    takes_more,
+                } => {
+                    self.runtime.block_on(self.appender.append(
+                        shared,
+                        &self.session,
+                        rows,
+                        since,
+                        takes_more,
+                    ));
+                }
+                Action::Release(term) => {
+                    _ = self.wait_for(self.session.commit(statement!(sql::RELEASE, term)))?;
+                }
+                Action::Depose(term) => {
+                    self.wait_for(self.session.commit(statement!(
+                        sql::DEPOSE,
+                        term,
+                        shared.seal().service
+                    )))?;
+                }
+                Action::ReportLoss => return Err(self.went_back()),
             }
         }
     }
 
-    fn step(&mut self) -> Result {
+    fn read(&mut self, cursor: Cursor) -> Result {
         let shared = self.shared;
-        if let Some(term) = self.term {
-            self.commit_queued(term)?;
-        }
-        self.compactor.poll(shared, &self.replica, self.term);
-        let (is_open, is_empty) = {
-            let intake = lock(&shared.intake);
-            (intake.term().is_ok(), intake.is_empty())
+        // A follower that is never idle must notice the end of its checkpoint, too.
+        self.compactor.poll(shared, &self.replica);
+        let rows = self.wait_for(self.session.repeat(cursor.read(&shared.target)))?;
+        let batch = Batch::of(&rows, shared.seal());
+        let batch = batch.inspect_err(|error| self.session.note_answer(error))?;
+        drop(rows);
+        shared.decide(|state, now, effects| state.read(batch, now, effects))
+    }
+
+    fn elect(&self, seen: i64, least: i64) -> Result {
+        let shared = self.shared;
+        let formats = (shared.payloads.formats)();
+        let elect = statement!(
+            sql::ELECT,
+            seen,
+            shared.id,
+            formats,
+            least,
+            shared.seal().service
+        );
+        let rows = self.wait_for(self.session.commit(elect));
+        let rows = rows.inspect_err(|error| {
+            if error.is_wait() {
+                self.end_half_sent_statements();
+            }
+        })?;
+        let won = match rows.first() {
+            Some(row) => Some((row.try_get("term")?, row.try_get("needs_epoch")?)),
+            None => None,
         };
-        // An intake that has just been closed may still have proposals.
-        if shared.is_stopping() || !(is_open || is_empty) {
-            return Ok(());
-        }
-        let is_asked = || shared.has_news.load(SeqCst) || !lock(&shared.questions).is_empty();
-        // Not at each wakeup, because the next question would wait behind a read that nobody needs.
-        let is_due = match self.term {
-            Some(_) => !is_open,
-            None => self.next_poll <= Instant::now(),
-        };
-        if is_due || is_asked() || lock(&shared.roster).log_trouble.is_some() {
-            self.refresh()?;
-            self.next_poll = Instant::now() + shared.poll_pause(self.last_news);
-        }
-        if !is_asked() {
-            let end = self.term.map_or(self.next_poll, |_| Instant::now() + POLL);
-            self.runtime
-                .block_on(async { _ = timeout_at(end.into(), shared.work.notified()).await });
-        }
+        shared.decide(|state, now, _| state.count_election(won, now));
         Ok(())
     }
 
-    /// Reports a trouble that passes, and pauses. Returns a fatal one.
-    fn outwait(&mut self, result: Result) -> Result {
-        let trouble = match result {
-            Err(trouble) if !trouble.is_fatal() => trouble,
-            other => return other,
-        };
-        if self.shared.is_stopping() {
-            return Ok(());
-        }
-        let before = lock(&self.shared.roster)
-            .log_trouble
-            .replace(trouble.what.clone());
-        if before.as_ref() != Some(&trouble.what) {
+    /// A failed election may have waited for the lock of such a statement. If ending it fails, the next election tries again.
+    fn end_half_sent_statements(&self) {
+        let target = &self.shared.target;
+        let end = statement!(
+            sql::END_HALF_SENT,
+            target.quoted_schema.clone(),
+            millis(target.options.lease)
+        );
+        if self
+            .wait_for(self.session.run(end))
+            .is_ok_and(|ended| !ended.is_empty())
+        {
             tracing::warn!(
-                "{}: cannot use the log; retrying: {trouble}",
-                self.shared.target.place()
+                "ended a connection whose statement was cut off, and has held up the election"
             );
         }
-        let errand = lock(&self.shared.intake)
-            .errand
-            .take_if(|it| matches!(it, Errand::Raise(..)));
-        if let Some(Errand::Raise(_, confirmation)) = errand {
-            confirmation.answer(Err(AbortReason::DatabaseUnavailable(trouble.what)));
+    }
+
+    fn prepare(&mut self, term: i64, needs_epoch: bool) -> Result {
+        if needs_epoch {
+            let begun = self.wait_for(self.session.commit(statement!(sql::EPOCH_BEGUN, term)))?;
+            if begun.is_empty() {
+                return Err(Error::unavailable(
+                    "the leader has changed at the beginning of an epoch",
+                ));
+            }
         }
-        self.pause(POLL);
+        self.compactor.continue_from(self.checkpoint()?);
         Ok(())
     }
 
-    /// Ends the report of a trouble.
-    fn recover(&self) {
-        if lock(&self.shared.roster).log_trouble.take().is_some() {
-            tracing::info!("{}: the log can be used again", self.shared.target.place());
-        }
+    fn checkpoint(&self) -> Result<Checkpoint> {
+        Checkpoint::of(&self.wait_for(self.session.repeat(statement!(sql::CHECKPOINT)))?)
     }
 
-    fn pause(&self, time: Duration) {
-        let pause = async {
-            sleep(time).await;
-            Ok(())
-        };
-        _ = self
-            .runtime
-            .block_on(until_stop(self.shared.is_stopping.subscribe(), pause));
+    /// A store cannot go back, and writing its state would undo a deliberate recovery. So the instance ends, once it has made sure that the
+    /// next leader begins an epoch: a snapshot of a running machine leaves the head in place.
+    fn went_back(&self) -> Error {
+        let version = self.replica.log_position().version;
+        Error::loss(
+            DatabaseProblem::Incompatible,
+            format_args!(
+                "the database has gone back in time, and lacks writes that this instance has up to version {version}"
+            ),
+            "They last only as long as such a process. A restart continues with the state in the database",
+        )
     }
 
     /// Lets another instance lead at once, and ends everything that waits.
-    fn finish(mut self, courier: Courier, reason: &AbortReason) {
+    fn finish(mut self, control: Control) {
         let shared = self.shared;
-        let (term, leader) = {
-            let roster = lock(&shared.roster);
-            (roster.term, roster.leader)
-        };
+        let (term, leader) = shared.look(State::newest_term);
         if leader == shared.id {
             let release = self.session.run(statement!(sql::RELEASE, term));
             self.runtime
                 .block_on(async { _ = timeout(shared.target.options.farewell(), release).await });
         }
-        drop(courier);
-        self.compactor.finish(shared);
-        let (queued, errand) = {
-            let mut intake = lock(&shared.intake);
-            (intake.take_all(), intake.errand.take())
-        };
+        drop(control);
+        self.compactor.finish();
         let calls = {
             let mut mailbox = lock(&shared.mailbox);
-            mailbox.is_closed = true;
+            mailbox.close(Instant::now());
             mailbox.end_calls(None)
         };
-        drop((queued, errand, calls));
-        let questions = lock(&shared.questions).take_all();
-        for question in questions {
-            question.confirmation.answer(Err(reason.clone()));
-        }
-        shared.leader_changed.notify_all();
+        drop(calls);
+        drop(shared.decide(State::clear));
     }
 }

@@ -4,10 +4,10 @@ use proposer::erased::AnyPayload;
 use proposer::{Change, HistoryError, Version};
 
 use crate::connection::statement;
-use crate::state::{Shared, lock};
-use crate::tables::row::{Cursor, Head, Reader, incomplete, proposals_after};
+use crate::error::{Error, Result};
+use crate::shared::{Shared, lock};
+use crate::tables::row::{Batch, Cursor, Reader, incomplete, proposals_after};
 use crate::tables::sql;
-use crate::trouble::{Result, Trouble};
 
 type Changes = Vec<Change<AnyPayload>>;
 
@@ -34,9 +34,9 @@ pub(crate) fn between(
         match read(shared, after, through, bytes) {
             Ok(Found::Changes(changes)) => return Ok(changes),
             Ok(Found::After(version)) => *oldest = version.max(after.next()).min(*oldest),
-            Err(trouble) if trouble.is_fatal() => return Err(HistoryError::Failed(trouble.what)),
-            Err(trouble) => {
-                tracing::debug!("cannot read the history after version {after}: {trouble}");
+            Err(error) if error.is_fatal() => return Err(HistoryError::Failed(error.what)),
+            Err(error) => {
+                tracing::debug!("cannot read the history after version {after}: {error}");
             }
         }
     }
@@ -44,21 +44,24 @@ pub(crate) fn between(
 }
 
 fn read(shared: &Shared, after: Version, through: Version, mut bytes: usize) -> Result<Found> {
-    let (bulk, seal) = (shared.bulk(), shared.seal());
-    let found = bulk.query(statement!(sql::FIND_VERSION, after.get().cast_signed()))?;
+    let bulk = shared.bulk();
+    let seal = shared.seal();
+    let found = bulk.read_in_time(statement!(sql::FIND_VERSION, after.get().cast_signed()))?;
     let mut reader = Reader::after(Cursor::of(found.first().ok_or_else(incomplete)?)?);
-    let (mut changes, mut last) = (Vec::new(), after);
+    let mut changes = Vec::new();
+    let mut last = after;
     let first = Version::new(reader.cursor.version.cast_unsigned());
     if first > after {
         return Ok(Found::After(first));
     }
     loop {
-        let rows = bulk.query(reader.cursor.read(&shared.target))?;
-        let head = Head::of(&rows, seal)?;
+        let rows = bulk.read_in_time(reader.cursor.read(&shared.target))?;
+        let batch = Batch::of(&rows, seal)?;
+        let head = batch.head;
         if head.own_stamp != Some(reader.cursor.stamp) || head.last_seq == reader.cursor.seq {
-            return Err(Trouble::unavailable("the log no longer has these rows"));
+            return Err(Error::unavailable("the log no longer has these rows"));
         }
-        let entries = reader.take(&rows, &head, seal)?;
+        let entries = reader.take(batch)?;
         for proposal in proposals_after(&entries, after)? {
             let version = proposal.id.version;
             // The versions before a leap may belong to a history that was lost. An earlier release may have written a retired format.

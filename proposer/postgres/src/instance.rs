@@ -1,4 +1,4 @@
-//! The calls of a program into an instance. They only change the shared state and wake its threads.
+//! The calls of a program into an instance. They only tell the state, and wake its threads.
 
 mod cluster;
 
@@ -13,9 +13,10 @@ use proposer::{
 
 use crate::connection::Target;
 use crate::driver::{self, Plan};
+use crate::error::Error;
 use crate::history;
-use crate::state::{Shared, lock};
-use crate::trouble::Trouble;
+use crate::shared::{Shared, lock};
+use crate::state::State;
 
 pub(crate) struct Instance {
     pub(crate) shared: Arc<Shared>,
@@ -26,7 +27,7 @@ pub(crate) struct Instance {
     driver: OnceLock<Joinable>,
 }
 
-pub(crate) fn start_error(place: String, Trouble { problem, what }: Trouble) -> StartError {
+pub(crate) fn start_error(place: String, Error { problem, what, .. }: Error) -> StartError {
     StartError::Database {
         place,
         problem,
@@ -46,39 +47,35 @@ impl Instance {
     }
 
     pub(crate) fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
-        let (place, (report, result)) = (self.shared.target.place(), mpsc::channel());
+        let place = self.shared.target.place();
+        let (report, result) = mpsc::channel();
         self.process.check_start(&place)?;
         // A stop waits for this lock, so that it finds the thread.
         let mut unused = lock(&self.plan);
-        let (plan, shared) = (
-            unused.take().ok_or(StartError::Started)?,
-            Arc::clone(&self.shared),
-        );
+        let plan = unused.take().ok_or(StartError::Started)?;
+        let shared = Arc::clone(&self.shared);
         let thread = threads::builder("postgres-log")
             .spawn(move || driver::run(&shared, replica, plan, &report));
         let spawned = thread.map(|thread| _ = self.driver.set(Joinable::new(thread)));
         drop(unused);
         let spawned =
-            spawned.map_err(|error| Trouble::unavailable(threads::not_started(error).to_string()));
+            spawned.map_err(|error| Error::unavailable(threads::not_started(error).to_string()));
         let started =
-            spawned.and_then(|()| result.recv().unwrap_or_else(|_| Err(Trouble::stopped())));
-        started.map_err(|trouble| {
+            spawned.and_then(|()| result.recv().unwrap_or_else(|_| Err(Error::stopped())));
+        started.map_err(|error| {
             self.stop();
-            start_error(place, trouble)
+            start_error(place, error)
         })
     }
 
     pub(crate) fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
-        let max = self.shared.target.options.payload_bytes_max;
-        let begins_group = lock(&self.shared.intake).accept(proposal, max)?;
-        if begins_group {
-            self.shared.work.notify_one();
-        }
-        Ok(())
+        let size = proposal.payload.encoded_len();
+        self.shared
+            .decide(|state, _, effects| state.propose(proposal, size, effects))
     }
 
     pub(crate) fn joins_previous(&self, id: ProposalId) -> bool {
-        lock(&self.shared.intake).joins_previous(id)
+        self.shared.look(|state| state.joins_previous(id))
     }
 
     pub(crate) fn changes_between(
@@ -109,8 +106,8 @@ impl Instance {
                 "a callback of the log cannot wait for the log".to_owned(),
             ));
         }
-        lock(&self.shared.intake)
-            .term()
+        self.shared
+            .look(State::open_term)
             .map(drop)
             .map_err(request_error)
     }
@@ -118,13 +115,10 @@ impl Instance {
     pub(crate) fn compact_now(&self) -> Result<(), RequestError> {
         self.check_request()?;
         let (sender, result) = mpsc::channel();
-        let mut waiters = lock(&self.shared.compactions);
-        if self.shared.is_stopping() {
-            return Err(RequestError::Stopped);
-        }
-        waiters.push(sender);
-        drop(waiters);
-        self.shared.work.notify_one();
+        let requested = self
+            .shared
+            .decide(|state, _, effects| state.request_checkpoint(sender, effects));
+        requested.map_err(request_error)?;
         result.recv().unwrap_or(Err(RequestError::Stopped))
     }
 

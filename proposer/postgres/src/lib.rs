@@ -9,7 +9,7 @@
 #![cfg(unix)]
 
 // Each module imports only those before it.
-mod trouble;
+mod error;
 
 mod options;
 
@@ -17,7 +17,11 @@ mod connection;
 
 mod tables;
 
+mod mailbox;
+
 mod state;
+
+mod shared;
 
 mod checkpoint;
 
@@ -25,7 +29,7 @@ mod history;
 
 mod setup;
 
-mod courier;
+mod control;
 
 mod driver;
 

@@ -4,10 +4,14 @@ use std::time::Duration;
 
 use proposer::{CompactionLimit, JournalOptions};
 
-use crate::trouble::{Result, Trouble};
+use crate::error::{Error, Result};
 
 /// The limit of any payload, which is that of a member. It leaves room for the header within the gigabyte that a follower collects.
 pub(crate) const STATE_BYTES_MAX: usize = (1 << 30) - (1 << 20);
+/// How often an instance looks for news that no notification has announced.
+pub(crate) const POLL: Duration = Duration::from_millis(100);
+/// The shortest pause of an instance without notifications, just after the last news.
+const POLL_MIN: Duration = Duration::from_millis(2);
 const TIME_MIN: Duration = Duration::from_millis(100);
 const TIME_MAX: Duration = Duration::from_hours(1);
 const NAME_BYTES_MAX: usize = 255;
@@ -20,7 +24,8 @@ pub struct PostgresOptions {
     /// too short only causes elections. From 100 ms to an hour. Default: 5 s.
     pub lease: Duration,
     /// How long a login, a statement, a linearizable read or a forwarded command may take. A write waits this long for a server that is
-    /// away. A statement carries up to 5 MiB. From 100 ms to an hour. Default: 10 s.
+    /// away. A statement carries up to 5 MiB. After a third of this time, the instance repeats it on a new connection. From 100 ms to an
+    /// hour. Default: 10 s.
     pub timeout: Duration,
     /// Maximum encoded size of a payload in bytes. Default: 1 572 864, maximum: 1023 MiB. A restore may always have that maximum.
     pub payload_bytes_max: usize,
@@ -28,7 +33,8 @@ pub struct PostgresOptions {
     pub compaction: CompactionLimit,
     /// What `status` and errors call this instance, in at most 255 bytes. Default: the host's name, which is that of the pod in Kubernetes.
     pub name: String,
-    /// Accepts a server with `fsync = off`. Set it only if your provider makes commits durable in another way. Default: false.
+    /// Accepts a server with `fsync = off`, as `durable_without_fsync=true` in the URL does. Set it only if your provider makes commits
+    /// durable in another way. Default: false.
     pub is_durable_without_fsync: bool,
 }
 
@@ -49,18 +55,18 @@ impl PostgresOptions {
     pub(crate) fn check(&self) -> Result {
         for (option, time) in [("lease", self.lease), ("timeout", self.timeout)] {
             if !(TIME_MIN..=TIME_MAX).contains(&time) {
-                return Err(Trouble::settings(format!(
+                return Err(Error::settings(format!(
                     "the option `{option}` is {time:?}; choose a time from 100 ms to an hour"
                 )));
             }
         }
         if self.payload_bytes_max > STATE_BYTES_MAX {
-            return Err(Trouble::settings(format!(
+            return Err(Error::settings(format!(
                 "the option `payload_bytes_max` may be {STATE_BYTES_MAX} at most"
             )));
         }
         if self.name.len() > NAME_BYTES_MAX || self.name.contains('\0') {
-            return Err(Trouble::settings(format!(
+            return Err(Error::settings(format!(
                 "the option `name` may have {NAME_BYTES_MAX} bytes at most, and no zero byte"
             )));
         }
@@ -73,8 +79,30 @@ impl PostgresOptions {
         (self.lease / 5).min(self.timeout)
     }
 
+    /// Returns the time for a first attempt, which leaves time for another.
+    pub(crate) fn attempt(&self) -> Duration {
+        self.timeout / 3
+    }
+
     /// Returns the interval of heartbeats. Four in a row may be lost.
     pub(crate) fn heartbeat(&self) -> Duration {
         (self.lease / 5).min(Duration::from_secs(1))
     }
+}
+
+/// Returns the pause before the next look for news, given the time since the last news.
+pub(crate) fn poll_pause(has_hints: bool, quiet: Duration) -> Duration {
+    if has_hints {
+        return POLL;
+    }
+    (quiet / 8).clamp(POLL_MIN, POLL / 2)
+}
+
+/// Returns the pause after a further failed write.
+pub(crate) fn longer_pause(last: Duration, options: &PostgresOptions) -> Duration {
+    (last * 2).min(options.heartbeat()).max(POLL)
+}
+
+pub(crate) fn millis(time: Duration) -> i64 {
+    time.as_millis().try_into().unwrap_or(i64::MAX)
 }

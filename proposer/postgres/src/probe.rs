@@ -32,7 +32,7 @@ pub fn advise_on_password(mut database: Database, advice: String) -> Database {
 pub fn has_tables(database: &Database) -> Result<bool, StartError> {
     database.run(async |target| {
         let find = statement!(sql::FIND, target.schema.clone());
-        let found = Session::new(target, None).run(find).await?.pop();
+        let found = Session::alone(target).run(find).await?.pop();
         Ok(found.is_some_and(|row| row.get("has_tables")))
     })
 }
@@ -43,7 +43,7 @@ pub fn has_tables(database: &Database) -> Result<bool, StartError> {
 /// If the database is unavailable, or has no such tables.
 pub fn has_instance(database: &Database, id: i64) -> Result<bool, StartError> {
     database.run(async |target| {
-        let mut session = Session::new(target, None);
+        let session = Session::alone(target);
         let deadline = Instant::now() + HEARTBEAT_WAIT;
         let mut first = None;
         while Instant::now() < deadline {

@@ -9,10 +9,10 @@ use tokio::runtime::Runtime;
 
 use crate::checkpoint::write_parts;
 use crate::connection::{Session, Target, statement};
+use crate::error::{Error, Result};
 use crate::tables::row::incomplete;
 use crate::tables::seal::{Flaw, Seal, random};
 use crate::tables::{FORMAT, sql};
-use crate::trouble::{Result, Trouble};
 
 const KEY_PURPOSE: &str = "data-key";
 const EXIST: &str = "the log's tables exist already; start the service to keep their state. To go back to a backup, which gives up all \
@@ -49,47 +49,52 @@ fn unwrap(service: i64, user: Option<&Key>, wrapped: Option<&[u8]>) -> Result<Op
             _ => return Err(Flaw::Checksum.of("the key in the head")),
         },
     };
-    Err(Trouble::new(DatabaseProblem::Key, what))
+    Err(Error::new(DatabaseProblem::Key, what))
 }
 
 /// Checks the format and the key. Also returns the stored form of the key.
 pub(crate) async fn identify(
     target: &Target,
-    session: &mut Session,
+    session: &Session,
     key: Option<&Key>,
 ) -> Result<(Seal, Option<Vec<u8>>)> {
     let row = session
-        .run(statement!(sql::FORMAT))
+        .repeat(statement!(sql::FORMAT))
         .await?
         .pop()
         .ok_or_else(incomplete)?;
-    let (format, release): (i64, &str) = (row.try_get("format")?, row.try_get("release")?);
+    let format: i64 = row.try_get("format")?;
+    let release: &str = row.try_get("release")?;
     if format != i64::from(FORMAT) {
-        return Err(Trouble::incompatible(format!(
+        return Err(Error::incompatible(format!(
             "release {release} wrote the tables in format {format}, but this release reads format {FORMAT}; nothing is damaged, use \
              release {release} or later"
         )));
     }
     let identity = statement!(sql::IDENTITY, target.schema.clone());
-    let row = session.run(identity).await?.pop().ok_or_else(incomplete)?;
+    let row = session
+        .repeat(identity)
+        .await?
+        .pop()
+        .ok_or_else(incomplete)?;
     if row.try_get("is_unlogged")? {
-        return Err(Trouble::settings(
+        return Err(Error::settings(
             "a crash would empty a table of the log; run `ALTER TABLE ... SET LOGGED` on statehouse_head, statehouse_log and \
              statehouse_checkpoint",
         ));
     }
-    let (service, wrapped): (_, Option<Vec<u8>>) =
-        (row.try_get("service")?, row.try_get("data_key")?);
+    let service = row.try_get("service")?;
+    let wrapped: Option<Vec<u8>> = row.try_get("data_key")?;
     let key = unwrap(service, key, wrapped.as_deref())?;
     Ok((Seal { service, key }, wrapped))
 }
 
 pub(crate) async fn change_key(target: &Arc<Target>, old: &Key, new: &Key) -> Result {
-    let mut session = Session::new(target, None);
-    let found = match identify(target, &mut session, Some(old)).await {
+    let session = Session::alone(target);
+    let found = match identify(target, &session, Some(old)).await {
         // An earlier call may have changed it without getting the answer.
-        Err(trouble) if trouble.problem == DatabaseProblem::Key => {
-            identify(target, &mut session, Some(new)).await
+        Err(error) if error.problem == DatabaseProblem::Key => {
+            identify(target, &session, Some(new)).await
         }
         found => found,
     };
@@ -98,7 +103,7 @@ pub(crate) async fn change_key(target: &Arc<Target>, old: &Key, new: &Key) -> Re
     let change = statement!(sql::CHANGE_KEY, wrapped, wrap(seal.service, new, &data)?);
     let changed = session.run(change).await?.pop().map(drop);
     changed.ok_or_else(|| {
-        Trouble::new(
+        Error::new(
             DatabaseProblem::Key,
             "another call has just changed the key",
         )
@@ -116,11 +121,7 @@ pub(crate) struct Creation<'a> {
 
 impl Creation<'_> {
     /// It is one transaction, so a failure leaves nothing, and of two creations one succeeds.
-    pub(crate) fn run(
-        &self,
-        session: &mut Session,
-        backup: Option<Box<dyn Read + Send>>,
-    ) -> Result {
+    pub(crate) fn run(&self, session: &Session, backup: Option<Box<dyn Read + Send>>) -> Result {
         let has_schema = self.check_absence(session)?;
         let read = |from| {
             backup::read(&mut BufReader::new(from), self.key, |saved| {
@@ -129,7 +130,7 @@ impl Creation<'_> {
         };
         let first = backup.map(read).transpose();
         let first = first.map_err(|error| {
-            Trouble::new(
+            Error::new(
                 DatabaseProblem::Backup,
                 format!("nothing was created: {error}"),
             )
@@ -137,15 +138,12 @@ impl Creation<'_> {
         let first = first.map(|(first, _)| first);
 
         let key = self.key.map(|_| Key::generate()).transpose();
-        let key =
-            key.map_err(|error| Trouble::unavailable(format!("cannot make a key: {error}")))?;
-        let (seal, id) = (
-            Seal {
-                service: random(),
-                key,
-            },
-            random(),
-        );
+        let key = key.map_err(|error| Error::unavailable(format!("cannot make a key: {error}")))?;
+        let seal = Seal {
+            service: random(),
+            key,
+        };
+        let id = random();
         let wrapped = self
             .key
             .zip(seal.key.as_ref())
@@ -172,17 +170,19 @@ impl Creation<'_> {
             .chain(schema)
             .chain([sql::CREATE])
             .try_for_each(script);
-        if let Err(mut trouble) = tables {
+        if let Err(mut error) = tables {
+            drop(connection);
             session.close();
             if !has_schema {
-                trouble.what.insert_str(
+                error.what.insert_str(
                     0,
                     "the schema does not exist, so check its name. Creating it has failed: ",
                 );
             }
-            return self.check_absence(session).and(Err(trouble));
+            return self.check_absence(session).and(Err(error));
         }
-        let (format, release) = (i64::from(FORMAT), Release::CURRENT.to_string());
+        let format = i64::from(FORMAT);
+        let release = Release::CURRENT.to_string();
         run(statement!(
             sql::FIRST_ROWS,
             random(),
@@ -199,7 +199,7 @@ impl Creation<'_> {
             };
             let saved = write_parts((&seal, id), |out| first.save(out), write);
             let (count, bytes) = saved
-                .map_err(|error| Trouble::unavailable(format!("nothing was created: {error}")))?;
+                .map_err(|error| Error::unavailable(format!("nothing was created: {error}")))?;
             run(statement!(sql::PUBLISH_FIRST, id, count, bytes))?;
         }
         script("commit")?;
@@ -214,11 +214,11 @@ impl Creation<'_> {
     }
 
     /// Returns whether the schema exists.
-    fn check_absence(&self, session: &mut Session) -> Result<bool> {
+    fn check_absence(&self, session: &Session) -> Result<bool> {
         let find = session.run(statement!(sql::FIND, self.target.schema.clone()));
         let found = self.runtime.block_on(find)?.pop().ok_or_else(incomplete)?;
         if found.try_get("has_tables")? {
-            return Err(Trouble::new(DatabaseProblem::TablesExist, EXIST));
+            return Err(Error::new(DatabaseProblem::TablesExist, EXIST));
         }
         Ok(found.try_get("has_schema")?)
     }

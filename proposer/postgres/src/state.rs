@@ -1,190 +1,444 @@
-//! What the threads of an instance share. No lock is held across a statement or a call of the replica.
+//! The one owner of an instance's role, term, cursor and health. It only decides: it has no clock, sends nothing, and calls no replica.
+//!
+//! The driver asks [`State::next`] for an [`Action`], carries it out, and reports the result. **Only those calls replace the role,** in
+//! `take_lead` and `step_down`. Other threads tell the state what they have seen, and can at most make a leader resign.
+//!
+//! | file | its part |
+//! |---|---|
+//! | `following` | catching up, and elections |
+//! | `leading` | the beginning and the end of a term |
+//! | `pipeline` | the leader's proposals and rows |
+//! | `roster` | the other instances |
+//! | `health` | what has failed, and what ends each problem |
+//! | `reads` | the linearizable reads that wait |
 
-pub(crate) mod bulk;
-pub(crate) mod intake;
-pub(crate) mod mailbox;
-pub(crate) mod questions;
-pub(crate) mod roster;
+mod action;
+mod following;
+mod health;
+mod leading;
+mod pipeline;
+mod reads;
+mod roster;
+#[cfg(test)]
+mod tests;
 
-use std::cell::Cell;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
-use std::time::{Duration, Instant};
+use std::collections::VecDeque;
+use std::sync::mpsc;
+use std::time::Instant;
 
-use proposer::erased::{AnyPayload, PayloadType};
-use proposer::{AbortReason, JournalOptions, LogPosition, LogStats, RequestError, Tail, Term};
-use tokio::sync::{Notify, watch};
-use tokio_postgres::Row;
+use proposer::erased::PayloadType;
+use proposer::{AbortReason, ClusterStats, Confirmation, LogPosition, Peer, RequestError, Term};
 
-use self::bulk::Bulk;
-use self::intake::Intake;
-use self::mailbox::Mailbox;
-use self::questions::Questions;
+pub(crate) use self::action::{Action, Call, Effects};
+use self::following::Following;
+use self::health::Health;
+pub(crate) use self::health::Mail;
+pub(crate) use self::leading::Appended;
+use self::leading::Leading;
+use self::reads::{Mark, Reads};
 use self::roster::Roster;
-use crate::connection::{Statement, Target};
-use crate::tables::row::Cursor;
-use crate::tables::seal::{Seal, random};
-use crate::trouble::Result;
+use crate::error::{Error, Result};
+use crate::options::{POLL, PostgresOptions};
+use crate::tables::listing::{Heartbeat, Listing};
+use crate::tables::row::{Batch, Cursor};
 
-/// How often an instance looks for news that no notification has announced.
-pub(crate) const POLL: Duration = Duration::from_millis(100);
-/// The shortest pause of an instance without notifications, just after the last news.
-const POLL_MIN: Duration = Duration::from_millis(2);
-
-thread_local! {
-    /// The ID of the instance that has started this thread.
-    static SERVES: Cell<i64> = const { Cell::new(0) };
-}
+const NO_LEADER: AbortReason = AbortReason::NotLeader { leader: None };
 
 pub(crate) type Compaction = mpsc::Sender<std::result::Result<(), RequestError>>;
 
-pub(crate) struct Shared {
-    pub(crate) target: Arc<Target>,
-    /// Random, and new for each start. It is short, so that people and JSON programs can read it.
-    pub(crate) id: i64,
-    pub(crate) payloads: PayloadType,
-    /// Both are set during the start.
-    pub(crate) seal: OnceLock<Seal>,
-    pub(crate) bulk: OnceLock<Bulk>,
-    pub(crate) intake: Mutex<Intake>,
-    /// Held while a handler gets a request, and while a term begins. So no request reaches the handler of a later term.
-    pub(crate) admission: Mutex<()>,
-    pub(crate) questions: Mutex<Questions>,
-    pub(crate) roster: Mutex<Roster>,
-    pub(crate) leader_changed: Condvar,
-    pub(crate) mailbox: Mutex<Mailbox>,
-    pub(crate) history: Mutex<Tail<AnyPayload>>,
-    /// The newest row of which the replica may have a part.
-    pub(crate) cursor: Mutex<Cursor>,
-    pub(crate) log_stats: Mutex<LogStats>,
+enum Role {
+    Following(Following),
+    Leading(Leading),
+}
+
+/// What the replica has last been told about the role.
+#[derive(PartialEq)]
+enum Told {
+    Leads,
+    Follows(Option<Peer>),
+}
+
+/// Why a leader has resigned by choice. It acts on this once it follows.
+pub(crate) enum Intent {
+    HandOver,
+    /// It wants to lead a term above this one.
+    Raise(Term, Confirmation),
+}
+
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub(crate) struct State {
+    options: PostgresOptions,
+    /// Whether notifications announce the news.
+    has_hints: bool,
+    role: Role,
+    told: Told,
+    intent: Option<Intent>,
+    roster: Roster,
+    health: Health,
+    reads: Reads,
+    /// The calls of the replica that come before any other action.
+    calls: VecDeque<Call>,
+    /// The reads that are answered after those calls.
+    answerable: Option<Mark>,
     /// The callers that wait for the next checkpoint.
-    pub(crate) compactions: Mutex<Vec<Compaction>>,
-    /// Whether the driver should read the log now.
-    pub(crate) has_news: AtomicBool,
-    /// They wake the driver, and the two halves of the courier.
-    pub(crate) work: Notify,
-    pub(crate) inbox: Notify,
-    pub(crate) outbox: Notify,
-    /// For `Cluster::changed`.
-    pub(crate) changed: watch::Sender<()>,
-    pub(crate) is_stopping: watch::Sender<bool>,
+    compactions: Vec<Compaction>,
+    /// Whether the log should be read now.
+    has_news: bool,
+    /// After a failure, the log is not read before this time.
+    reads_at: Instant,
+    /// While a handler gets a request, no term begins. So no request reaches the handler of a later term.
+    is_admitting: bool,
+    is_starting: bool,
+    ended: Option<AbortReason>,
+    /// What others were last told: the term that this instance leads, and its problems.
+    published: (Option<Term>, Vec<String>),
 }
 
-/// A panic leaves nothing half done under these locks.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Returns an empty history with a journal's limits, which the rule for a quota assumes.
-pub(crate) fn tail(position: LogPosition) -> Tail<AnyPayload> {
-    let limits = JournalOptions::default();
-    Tail::new(position, limits.memory_entries_max, limits.memory_bytes_max)
-}
-
-impl Shared {
-    pub(crate) fn new(target: Target, payloads: PayloadType) -> Self {
-        let id = (random() >> 23).max(1);
+impl State {
+    pub(crate) fn new(
+        id: i64,
+        options: &PostgresOptions,
+        payloads: PayloadType,
+        has_hints: bool,
+        now: Instant,
+    ) -> Self {
         Self {
-            roster: Mutex::new(Roster::new(id, &target.options, payloads)),
-            target: Arc::new(target),
-            id,
-            payloads,
-            seal: OnceLock::new(),
-            bulk: OnceLock::new(),
-            intake: Mutex::default(),
-            admission: Mutex::default(),
-            questions: Mutex::default(),
-            leader_changed: Condvar::new(),
-            mailbox: Mutex::default(),
-            history: Mutex::new(tail(LogPosition::default())),
-            cursor: Mutex::default(),
-            log_stats: Mutex::default(),
-            compactions: Mutex::default(),
-            has_news: AtomicBool::new(false),
-            work: Notify::new(),
-            inbox: Notify::new(),
-            outbox: Notify::new(),
-            changed: watch::Sender::new(()),
-            is_stopping: watch::Sender::new(false),
+            options: options.clone(),
+            has_hints,
+            role: Role::Following(Following::after(Cursor::default(), NO_LEADER, now)),
+            told: Told::Follows(None),
+            intent: None,
+            roster: Roster::new(id, options, payloads, now),
+            health: Health::new(options, now),
+            reads: Reads::default(),
+            calls: VecDeque::new(),
+            answerable: None,
+            compactions: Vec::new(),
+            has_news: true,
+            reads_at: now,
+            is_admitting: false,
+            is_starting: true,
+            ended: None,
+            published: Default::default(),
+        }
+    }
+}
+
+/// # The driver's calls
+impl State {
+    /// Returns the driver's next action. Unless it has [failed](Self::fail), the last one has succeeded. `applied` is the replica's
+    /// position.
+    pub(crate) fn next(
+        &mut self,
+        applied: LogPosition,
+        now: Instant,
+        effects: &mut Effects,
+    ) -> Action {
+        self.health.end_call();
+        loop {
+            if let Some(call) = self.calls.pop_front() {
+                self.health.begin_call(call.bytes(), now);
+                return Action::Call(call);
+            }
+            if let Some(mark) = self.answerable.take() {
+                self.answer(mark, effects);
+            }
+            let action = match self.role {
+                Role::Following(_) => self.follow(applied, now, effects),
+                Role::Leading(_) => self.lead(applied, now, effects),
+            };
+            if let Some(action) = action {
+                return action;
+            }
         }
     }
 
-    pub(crate) fn seal(&self) -> &Seal {
-        self.seal.get().expect("the start reads the head first")
+    /// Allows elections, once the replica has caught up for the first time.
+    pub(crate) const fn end_start(&mut self) {
+        self.is_starting = false;
+        self.has_news = true;
     }
 
-    pub(crate) fn bulk(&self) -> &Bulk {
-        self.bulk.get().expect("the start begins with the courier")
-    }
-
-    /// Marks the calling thread as one of this instance. User code that runs there must not wait for the instance.
-    pub(crate) fn adopt_thread(&self) {
-        SERVES.set(self.id);
-    }
-
-    pub(crate) fn is_own_thread(&self) -> bool {
-        SERVES.get() == self.id
-    }
-
-    /// Takes no more proposals and questions. Keeps the first reason, unless this one is a failure.
-    pub(crate) fn end(&self, reason: AbortReason) {
-        lock(&self.intake).end(reason);
-        self.is_stopping.send_replace(true);
-        self.work.notify_one();
-        self.changed.send_replace(());
-    }
-
-    pub(crate) fn is_stopping(&self) -> bool {
-        *self.is_stopping.borrow()
-    }
-
-    pub(crate) fn tell_news(&self) {
-        self.has_news.store(true, SeqCst);
-        self.work.notify_one();
-    }
-
-    /// Returns the pause before the next look for news, given the time of the last news.
-    pub(crate) fn poll_pause(&self, last_news: Instant) -> Duration {
-        if self.target.can_listen() {
-            return POLL;
-        }
-        (last_news.elapsed() / 8).clamp(POLL_MIN, POLL / 2)
-    }
-
-    /// Returns the term that this instance leads, unless its lease has lapsed.
-    pub(crate) fn leading_term(&self) -> Option<Term> {
-        let term = lock(&self.intake).term().ok()?;
-        lock(&self.roster)
-            .holds(term.get().cast_signed())
-            .then_some(term)
-    }
-
-    /// Records a term and its leader, as a statement has seen them.
-    pub(crate) fn observe(&self, term: i64, leader: i64) {
-        if lock(&self.roster).observe(term, leader) {
-            self.leader_changed.notify_all();
-            self.inbox.notify_one();
+    /// Takes the result of [`Action::Read`].
+    pub(crate) fn read(&mut self, batch: Batch, now: Instant, effects: &mut Effects) -> Result {
+        self.observe(batch.head.term, batch.head.leader, effects);
+        match self.role {
+            Role::Following(_) => self.read_as_follower(batch, now),
+            Role::Leading(_) => {
+                self.read_as_leader(&batch.head, now, effects);
+                Ok(())
+            }
         }
     }
 
-    /// Returns the statement of a heartbeat. Give its answer to [`Self::hear`].
-    pub(crate) fn heartbeat(&self) -> Statement {
-        let seq = lock(&self.cursor).seq;
-        lock(&self.roster).heartbeat(seq, self.seal().service)
+    /// Gives the running call of the replica the time for this many further bytes.
+    pub(crate) fn extend_call(&mut self, bytes: u64) {
+        self.health.extend_call(bytes);
     }
 
-    /// Returns whether the head is in place, and its term.
-    pub(crate) fn hear(&self, sent: Instant, rows: &[Row]) -> Result<(bool, i64)> {
-        let head = lock(&self.roster).hear(sent, rows)?;
-        let (total, removed): (_, i64) = (lock(&self.cursor).total, head.try_get("removed_total")?);
-        let mut stats = lock(&self.log_stats);
-        stats.bytes = (total - removed).try_into().unwrap_or(0);
-        stats.last_checkpoint = head.try_get("checkpoint_at")?;
-        drop(stats);
-        let term = head.try_get("term")?;
-        self.observe(term, head.try_get("leader")?);
-        // A lease may have lapsed and been renewed.
-        self.changed.send_replace(());
-        Ok((head.try_get("is_in_place")?, term))
+    /// Takes an error that the instance outwaits.
+    pub(crate) fn fail(&mut self, error: Error, now: Instant, effects: &mut Effects) {
+        self.refuse_raise(
+            AbortReason::DatabaseUnavailable(error.what.clone()),
+            effects,
+        );
+        let is_election = match &mut self.role {
+            Role::Following(following) => following.interrupt(),
+            Role::Leading(_) if self.told == Told::Leads => false,
+            Role::Leading(_) => {
+                self.step_down(&NO_LEADER, now, effects);
+                true
+            }
+        };
+        self.has_news = true;
+        if is_election {
+            self.health.fail_election(error, now);
+        } else {
+            self.health.read = Some(error);
+            self.reads_at = now + POLL;
+        }
+    }
+
+    /// Returns the last row with a transaction that the replica has, or is about to get.
+    pub(crate) const fn anchor(&self) -> Cursor {
+        match &self.role {
+            Role::Following(following) => following.reader.anchor,
+            Role::Leading(leading) => leading.pipeline.anchor,
+        }
+    }
+
+    /// Returns the newest row that this instance has read or written.
+    pub(crate) const fn cursor(&self) -> Cursor {
+        match &self.role {
+            Role::Following(following) => following.reader.cursor,
+            Role::Leading(leading) => leading.pipeline.confirmed,
+        }
+    }
+
+    pub(crate) fn take_compactions(&mut self) -> Vec<Compaction> {
+        std::mem::take(&mut self.compactions)
+    }
+
+    /// Answers everything that waits, after the end. Returns the proposals that are left, which must be dropped without a lock.
+    pub(crate) fn clear(&mut self, now: Instant, effects: &mut Effects) -> VecDeque<Call> {
+        let reason = self.ended.clone().unwrap_or(AbortReason::Stopped);
+        self.step_down(&reason, now, effects);
+        self.refuse_raise(reason.clone(), effects);
+        for read in self.reads.take_before(self.reads.mark()) {
+            effects
+                .answers
+                .push((read.confirmation, Err(reason.clone())));
+        }
+        self.compactions.clear();
+        effects.has_changed = true;
+        std::mem::take(&mut self.calls)
+    }
+
+    /// The replica has everything that a statement after the mark has seen.
+    fn answer(&mut self, mark: Mark, effects: &mut Effects) {
+        let leads = match &self.role {
+            Role::Leading(leading) if self.told == Told::Leads => Some(leading.term()),
+            _ => None,
+        };
+        for read in self.reads.take_before(mark) {
+            let is_confirmed = read.term.is_none() || read.term == leads;
+            let answer = is_confirmed.then_some(()).ok_or_else(|| self.not_leader());
+            effects.answers.push((read.confirmation, answer));
+        }
+    }
+
+    fn refuse_raise(&mut self, reason: AbortReason, effects: &mut Effects) {
+        let raise = self.intent.take_if(|it| matches!(it, Intent::Raise(..)));
+        if let Some(Intent::Raise(_, confirmation)) = raise {
+            effects.answers.push((confirmation, Err(reason)));
+        }
+    }
+
+    fn observe(&mut self, term: i64, leader: i64, effects: &mut Effects) {
+        if self.roster.observe(term, leader) {
+            effects.has_changed = true;
+            self.resign_before(term, effects);
+        }
+    }
+}
+
+/// # The calls of the control thread
+impl State {
+    /// Returns the content of a heartbeat. The driver sends one, too, before it stands for election.
+    pub(crate) fn heartbeat(&mut self, now: Instant) -> Heartbeat {
+        self.roster.heartbeat(self.health.is_able(now))
+    }
+
+    /// Takes the answer to a heartbeat that was sent at `sent`.
+    pub(crate) fn hear(
+        &mut self,
+        listing: Result<Listing>,
+        sent: Instant,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        self.health.heartbeat = listing.as_ref().err().cloned();
+        let Ok(listing) = listing else { return };
+        self.observe(listing.term, listing.leader, effects);
+        if let Role::Leading(leading) = &mut self.role {
+            if listing.is_in_place && listing.term == leading.term {
+                leading.held_until = leading.held_until.max(sent + self.options.lease);
+            } else {
+                self.hear_news(effects);
+            }
+        }
+        self.roster.list(listing, sent, now);
+        self.publish(now, effects);
+    }
+
+    pub(crate) const fn hear_news(&mut self, effects: &mut Effects) {
+        self.has_news = true;
+        effects.wakes_driver = true;
+    }
+
+    /// Takes the result of a statement for the mail.
+    pub(crate) fn note_mail(&mut self, direction: Mail, error: Option<&Error>, now: Instant) {
+        self.health.note_mail(direction, error, now);
+    }
+
+    /// Notes that the leader has replied to a request, or has let its time pass.
+    pub(crate) fn note_reply(&mut self, has_replied: bool, now: Instant) {
+        self.health.unanswered = (!has_replied).then_some(now);
+    }
+
+    /// Whether a request for this term may go to the handler. If so, call [`end_admission`](Self::end_admission) once it has.
+    pub(crate) fn begin_admission(&mut self, term: i64, now: Instant) -> bool {
+        self.is_admitting = self.leading_term(now) == Some(Term::new(term.cast_unsigned()));
+        self.is_admitting
+    }
+
+    pub(crate) const fn end_admission(&mut self) {
+        self.is_admitting = false;
+    }
+
+    /// Ends the reads that have waited too long, and publishes what the time has changed.
+    pub(crate) fn tick(&mut self, now: Instant, effects: &mut Effects) {
+        for read in self.reads.take_late(now) {
+            let behind = || {
+                AbortReason::NotCaughtUp("this instance has not read the log in time".to_owned())
+            };
+            let reason = self.outage(now).unwrap_or_else(behind);
+            effects.answers.push((read.confirmation, Err(reason)));
+        }
+        self.publish(now, effects);
+        let problems = self.problems(now);
+        if problems != self.published.1 {
+            self.published.1.clone_from(&problems);
+            effects.problems = Some(problems);
+        }
+    }
+
+    fn publish(&mut self, now: Instant, effects: &mut Effects) {
+        let leads = self.leading_term(now);
+        effects.has_changed |= std::mem::replace(&mut self.published.0, leads) != leads;
+        effects.needs_heartbeat |= self.health.is_able(now) != self.roster.is_said_to_be_able();
+    }
+}
+
+/// # The calls of the program
+impl State {
+    /// Begins a linearizable read. With a term, it also needs this instance to lead that term.
+    pub(crate) fn ask(
+        &mut self,
+        term: Option<Term>,
+        confirmation: Confirmation,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        match &self.ended {
+            Some(reason) => effects.answers.push((confirmation, Err(reason.clone()))),
+            None => self
+                .reads
+                .push(term, now + self.options.timeout, confirmation),
+        }
+        effects.wakes_driver = true;
+    }
+
+    pub(crate) fn request_checkpoint(
+        &mut self,
+        caller: Compaction,
+        effects: &mut Effects,
+    ) -> std::result::Result<(), AbortReason> {
+        self.open_term()?;
+        self.compactions.push(caller);
+        effects.wakes_driver = true;
+        Ok(())
+    }
+
+    /// Takes no more proposals and reads. Keeps the first reason, unless this one is a failure.
+    pub(crate) fn end(&mut self, reason: AbortReason, effects: &mut Effects) {
+        if self.ended.is_none() || matches!(reason, AbortReason::Failed(_)) {
+            self.ended = Some(reason);
+        }
+        effects.wakes_driver = true;
+        effects.has_changed = true;
+    }
+
+    pub(crate) const fn has_ended(&self) -> bool {
+        self.ended.is_some()
+    }
+
+    /// Returns the newest term that this instance has seen, and its leader or zero.
+    pub(crate) const fn newest_term(&self) -> (i64, i64) {
+        (self.roster.term, self.roster.leader)
+    }
+
+    pub(crate) fn other_leader(&self) -> Option<Peer> {
+        self.roster.other_leader()
+    }
+
+    fn not_leader(&self) -> AbortReason {
+        let leader = self.other_leader();
+        AbortReason::NotLeader { leader }
+    }
+
+    /// Returns the instance to which a request goes, and its term.
+    pub(crate) fn recipient(&self, now: Instant) -> std::result::Result<(i64, i64), String> {
+        let (term, leader) = self.newest_term();
+        let is_working = self.roster.is_working(leader, now);
+        let write_failure = || self.health.write_failure().filter(|_| !is_working);
+        match self.outage(now).or_else(write_failure) {
+            Some(reason) => Err(reason.to_string()),
+            None if self.roster.is_led_by_another() => Ok((leader, term)),
+            None => Err("no instance leads at the moment".to_owned()),
+        }
+    }
+
+    pub(crate) fn has_successor(&self, now: Instant) -> bool {
+        self.roster.has_successor(now)
+    }
+
+    /// Says why this instance cannot read the database now, if it cannot.
+    fn outage(&self, now: Instant) -> Option<AbortReason> {
+        self.health
+            .outage(self.roster.is_in_contact(now) || self.is_starting)
+    }
+
+    /// Says why commands through this instance fail.
+    pub(crate) fn problems(&self, now: Instant) -> Vec<String> {
+        let of_database = self
+            .outage(now)
+            .or_else(|| self.health.write_failure())
+            .map(|it| it.to_string());
+        let of_others = self
+            .health
+            .mail_failure(now)
+            .or_else(|| self.health.silence_of_leader(now));
+        let all = [
+            of_database.or(of_others),
+            self.health.blockage(now),
+            self.roster.abstention(now),
+        ];
+        all.into_iter().flatten().collect()
+    }
+
+    pub(crate) fn stats(&self, now: Instant) -> ClusterStats {
+        let leads = self.leading_term(now).is_some() && self.health.blockage(now).is_none();
+        self.roster.stats(leads, now)
     }
 }

@@ -1,6 +1,7 @@
 //! What is stored: the tables, the statements that use them, and the bytes in their rows. `docs/formats.md` describes the format.
 
 pub(crate) mod entry;
+pub(crate) mod listing;
 pub(crate) mod row;
 pub(crate) mod seal;
 pub(crate) mod sql;

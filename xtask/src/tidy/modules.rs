@@ -36,7 +36,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("proposer/src", "raft_log > journal > disk > encryption"),
     (
         "proposer/postgres/src",
-        "database > log > instance > driver > courier > setup > history > checkpoint > state > tables > connection",
+        "database > log > instance > driver > control > setup > history > checkpoint > shared > state > mailbox > tables > connection",
     ),
     (
         "proposer/raft/src",

@@ -1,22 +1,38 @@
-//! Reads a URL as libpq does. The client's own parser lacks most settings of TLS, and tries several hosts without a deadline.
-//!
-//! No error quotes a value, because a password with a stray character may end up in any part.
+//! Reads the settings of a URL as libpq does. The client's own parser lacks most settings of TLS, and tries several hosts without a deadline.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
-use percent_encoding::percent_decode_str;
 use tokio::net::lookup_host;
 use tokio_postgres::Config;
-use tokio_postgres::config::{Host::Tcp, TargetSessionAttrs};
+use tokio_postgres::config::Host::Tcp;
 
+use crate::connection::keywords::{Settings, malformed, split};
 use crate::connection::tls::Tls;
-use crate::trouble::{Result, Trouble, with_causes};
+use crate::error::{Error, Result, with_causes};
 
-const FORM: &str = "write it as postgres://USER:PASSWORD@HOST:PORT/DATABASE, and percent-encode the characters @ / ? & = % in each part";
+/// A gateway forgets an idle connection after minutes, and the system's first keepalive comes after two hours.
+const DEFAULTS: [(&str, &str); 4] = [
+    ("application_name", "statehouse"),
+    ("keepalives_idle", "30"),
+    ("keepalives_interval", "10"),
+    ("keepalives_retries", "3"),
+];
 
-type Settings = BTreeMap<String, String>;
+/// Settings of libpq, with the values that allow what the log does anyway.
+const HARMLESS: [(&str, &[&str]); 8] = [
+    ("target_session_attrs", &["any", "read-write", "primary"]),
+    ("gssencmode", &["disable", "prefer"]),
+    ("gssdelegation", &["0"]),
+    (
+        "client_encoding",
+        &["UTF8", "utf8", "UTF-8", "utf-8", "auto"],
+    ),
+    ("sslcompression", &["0"]),
+    ("sslsni", &["1"]),
+    ("sslcertmode", &["allow"]),
+    ("ssl_min_protocol_version", &["TLSv1", "TLSv1.1", "TLSv1.2"]),
+];
 
 #[derive(Clone)]
 pub(crate) struct Address {
@@ -25,6 +41,7 @@ pub(crate) struct Address {
     pub(crate) tls: Tls,
     /// Whether a pooler lends connections by the transaction, so that `LISTEN` does not work.
     pub(crate) is_pooled: bool,
+    pub(crate) is_durable_without_fsync: bool,
 }
 
 #[derive(Clone)]
@@ -43,7 +60,7 @@ impl Host {
         };
         let found = lookup_host((&**name, 0)).await;
         let found = found
-            .map_err(|error| Trouble::unavailable(format!("cannot look up the host: {error}")))?;
+            .map_err(|error| Error::unavailable(format!("cannot look up the host: {error}")))?;
         Ok(found.map(|it| Some(it.ip())).collect())
     }
 }
@@ -53,85 +70,39 @@ impl Address {
         let mut settings = split(url.trim())?;
         let tls = Tls::new(&mut |key| settings.remove(key).filter(|it| !it.is_empty()))?;
         let mut choose = |key: &str, allowed: &[&str]| match settings.remove(key) {
-            Some(value) if !allowed.contains(&&*value) => Err(Trouble::settings(format!(
+            Some(value) if !allowed.contains(&&*value) => Err(Error::settings(format!(
                 "`{key}` must be one of: {}",
                 allowed.join(", ")
             ))),
             value => Ok(value),
         };
-        // Each of these allows what the log does anyway.
-        choose("target_session_attrs", &["any", "read-write", "primary"])?;
-        choose("gssencmode", &["disable", "prefer"])?;
-        let is_pooled = choose("pgbouncer", &["true", "false"])?.is_some_and(|it| it == "true");
+        for (key, allowed) in HARMLESS {
+            choose(key, allowed)?;
+        }
+        let mut is_set =
+            |key| choose(key, &["true", "false"]).map(|it| it.as_deref() == Some("true"));
+        let is_pooled = is_set("pgbouncer")?;
+        let is_durable_without_fsync = is_set("durable_without_fsync")?;
+        if let Some(count) = settings.remove("keepalives_count").filter(|it| it != "0") {
+            settings.insert("keepalives_retries".to_owned(), count);
+        }
+        if let Some(name) = settings.remove("fallback_application_name") {
+            settings
+                .entry("application_name".to_owned())
+                .or_insert(name);
+        }
+        for (key, value) in DEFAULTS {
+            settings
+                .entry(key.to_owned())
+                .or_insert_with(|| value.to_owned());
+        }
         Ok(Self {
             hosts: hosts(settings)?,
             tls,
             is_pooled,
+            is_durable_without_fsync,
         })
     }
-}
-
-fn malformed(what: &str) -> Trouble {
-    Trouble::settings(format!("{what}; {FORM}"))
-}
-
-fn decode(text: &str) -> Result<String> {
-    let decoded = percent_decode_str(text).decode_utf8();
-    Ok(decoded
-        .map_err(|_| malformed("a part is not UTF-8"))?
-        .into())
-}
-
-/// Returns the parts of a URL under libpq's keywords. A parameter replaces the part that has its name.
-fn split(url: &str) -> Result<Settings> {
-    let rest = ["postgres://", "postgresql://"].map(|scheme| url.strip_prefix(scheme));
-    let rest = rest.into_iter().flatten().next();
-    let rest = rest.ok_or_else(|| malformed("it is no URL of PostgreSQL"))?;
-    let before_path = &rest[..rest.find('/').unwrap_or(rest.len())];
-    let (login, rest) = match before_path.rfind('@') {
-        Some(at) => (&rest[..at], &rest[at + 1..]),
-        None => ("", rest),
-    };
-    let (user, password) = login.split_once(':').unwrap_or((login, ""));
-    let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let (servers, database) = rest.split_once('/').unwrap_or((rest, ""));
-    // Messages show the hosts and the database, so no part of a password may slip into them.
-    let has_query = login
-        .split_once('?')
-        .is_some_and(|(_, rest)| rest.contains('='));
-    if has_query || rest.contains(['@', '&', '=']) {
-        return Err(malformed("an @, & or = is out of place"));
-    }
-    let servers = servers
-        .split(',')
-        .map(|server| match server.strip_prefix('[') {
-            Some(rest) => rest
-                .split_once("]:")
-                .or_else(|| Some((rest.strip_suffix(']')?, "")))
-                .ok_or_else(|| malformed("an IPv6 address lacks its ]")),
-            None => Ok(server.split_once(':').unwrap_or((server, ""))),
-        });
-    let (hosts, ports): (Vec<_>, Vec<_>) = servers.collect::<Result<_>>()?;
-    let mut settings = Settings::from([("application_name".into(), "statehouse".into())]);
-    for (key, value) in [
-        ("user", user),
-        ("password", password),
-        ("host", &hosts.join(",")),
-        ("port", &ports.join(",")),
-        ("dbname", database),
-    ] {
-        if !value.is_empty() {
-            settings.insert(key.to_owned(), decode(value)?);
-        }
-    }
-    let is_keyword = |key: &str| key.bytes().all(|it| it.is_ascii_alphabetic() || it == b'_');
-    for parameter in query.split('&').filter(|it| !it.is_empty()) {
-        let pair = parameter.split_once('=');
-        let pair = pair.filter(|(key, _)| !key.is_empty() && is_keyword(key));
-        let (key, value) = pair.ok_or_else(|| malformed("a parameter is not KEY=VALUE"))?;
-        settings.insert(key.to_owned(), decode(value)?);
-    }
-    Ok(settings)
 }
 
 /// Returns a configuration for each host. The client checks the remaining settings.
@@ -158,8 +129,7 @@ fn hosts(mut settings: Settings) -> Result<Vec<Host>> {
             _ = write!(text, "{key}='{value}' ");
         }
         let config = text.parse::<Config>();
-        let mut config = config.map_err(|error| Trouble::settings(with_causes(&error)))?;
-        config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+        let config = config.map_err(|error| Error::settings(with_causes(&error)))?;
         Ok(Host {
             name: format!("{name}:{port}"),
             is_socket: name.starts_with('/') && address.is_empty(),
@@ -187,6 +157,11 @@ mod tests {
                 &["a:1", "b:5432", "::1:3"],
             ),
             ("postgres://[::1]", &["::1:5432"]),
+            ("host=a,b  port = '1,2' dbname=db\n", &["a:1", "b:2"]),
+            (
+                "postgres://a/db?ssl=true&client_encoding=UTF8&sslsni=1",
+                &["a:5432"],
+            ),
             ("postgres://a,b/db?port=7", &["a:7", "b:7"]),
             ("postgres://u:p@/db?host=/run/pg", &["/run/pg:5432"]),
             ("postgres://%2Frun%2Fpg/db", &["/run/pg:5432"]),
@@ -202,17 +177,45 @@ mod tests {
 
     #[test]
     fn a_login_keeps_each_character() {
-        let url = r"postgres://me@corp:a%2Fb'\ ?:%40@host/my%20db";
-        let config = &Address::parse(url).unwrap().hosts[0].config;
-        assert_eq!(config.get_user(), Some("me@corp"));
-        assert_eq!(config.get_password(), Some(&br"a/b'\ ?:@"[..]));
-        assert_eq!(config.get_dbname(), Some("my db"));
+        for url in [
+            r"postgres://me@corp:a%2Fb'\ ?:%40@host/my%20db",
+            r"host=host user=me@corp password='a/b\'\\ ?:@' dbname=my\ db",
+        ] {
+            let config = &Address::parse(url).unwrap().hosts[0].config;
+            assert_eq!(config.get_user(), Some("me@corp"));
+            assert_eq!(config.get_password(), Some(&br"a/b'\ ?:@"[..]));
+            assert_eq!(config.get_dbname(), Some("my db"));
+        }
+    }
+
+    #[test]
+    fn the_url_overrides_the_defaults() {
+        for (parameters, idle, count, name) in [
+            ("", 30, 3, "statehouse"),
+            (
+                "keepalives_idle=5&keepalives_count=7&fallback_application_name=a",
+                5,
+                7,
+                "a",
+            ),
+            ("application_name=b&fallback_application_name=a", 30, 3, "b"),
+        ] {
+            let address = Address::parse(&format!("postgres://a/db?{parameters}")).unwrap();
+            let config = &address.hosts[0].config;
+            assert_eq!(config.get_keepalives_idle().as_secs(), idle);
+            assert_eq!(config.get_keepalives_retries(), Some(count));
+            assert_eq!(config.get_application_name(), Some(name));
+        }
     }
 
     #[test]
     fn an_error_says_what_is_wrong_and_quotes_no_password() {
         for (url, expected) in [
-            ("host=a password=secret", "no URL"),
+            ("mysql://u:secret@a/db?x=1", "no URL"),
+            ("host=a password='secret", "closing quote"),
+            ("host=a password=my secret", "not KEY=VALUE"),
+            ("user=u password=secret", "no host"),
+            ("postgres://a/db?client_encoding=secret", "UTF8"),
             ("postgres://u:secret/secret@a/db", "out of place"),
             ("postgres://a?user=me@corp&password=secret", "out of place"),
             ("postgres://a:1?password=p@secret", "out of place"),

@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
+use std::time::{Instant, SystemTime};
 
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -11,7 +12,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{AsyncMessage, Client, Row, Socket};
 
 use crate::connection::statement::Statement;
-use crate::trouble::{Result, Trouble};
+use crate::error::{Error, Result};
 
 /// The server's function that waits for a standby. It warns only if that wait is cancelled, and the warning has no code of its own.
 const STANDBY_WAIT: &str = "SyncRepWaitForLSN";
@@ -33,7 +34,7 @@ pub(super) struct MayPrepare(pub(super) Arc<AtomicBool>);
 
 impl MayPrepare {
     /// These errors mean that a pooler has changed the server's process, which lacks the name, or has it for something else.
-    fn learn_from(&self, error: tokio_postgres::Error) -> Trouble {
+    fn learn_from(&self, error: tokio_postgres::Error) -> Error {
         let lost = [
             SqlState::INVALID_SQL_STATEMENT_NAME,
             SqlState::DUPLICATE_PSTATEMENT,
@@ -56,6 +57,13 @@ pub(crate) struct Connection {
     prepared: OnceLock<(&'static str, tokio_postgres::Statement)>,
     may_prepare: MayPrepare,
     task: AbortHandle,
+    is_retired: AtomicBool,
+    /// When its login has ended.
+    pub(crate) opened: Instant,
+    /// It tells servers apart.
+    pub(super) server_start: SystemTime,
+    /// See [`Dialer`](super::Dialer).
+    pub(super) generation: u64,
 }
 
 impl Connection {
@@ -67,7 +75,8 @@ impl Connection {
         may_prepare: &MayPrepare,
         listener: Option<&Listener>,
     ) -> Self {
-        let (has_warning, listener) = (Arc::<AtomicBool>::default(), listener.cloned());
+        let has_warning = Arc::<AtomicBool>::default();
+        let listener = listener.cloned();
         let warned = Arc::clone(&has_warning);
         let task = tokio::spawn(async move {
             while let Some(Ok(message)) = poll_fn(|context| socket.poll_message(context)).await {
@@ -91,11 +100,26 @@ impl Connection {
             prepared: OnceLock::new(),
             may_prepare: may_prepare.clone(),
             task: task.abort_handle(),
+            is_retired: AtomicBool::new(false),
+            opened: Instant::now(),
+            server_start: SystemTime::UNIX_EPOCH,
+            generation: 0,
         }
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.client.is_closed()
+    pub(super) fn is_usable(&self) -> bool {
+        !self.client.is_closed() && !self.is_retired.load(Relaxed)
+    }
+
+    /// Lets the statements in flight end, but gets no further ones.
+    pub(super) fn retire(&self) {
+        self.is_retired.store(true, Relaxed);
+    }
+
+    /// Closes the socket, which fails the statements in flight.
+    pub(super) fn close(&self) {
+        self.retire();
+        self.task.abort();
     }
 
     /// Lets the server keep one statement, which saves a quarter of a commit's time.
@@ -123,7 +147,8 @@ impl Connection {
     pub(crate) fn send(&self, statement: Statement) -> Answer {
         let client = Arc::clone(&self.client);
         if let Some((_, prepared)) = self.prepared.get().filter(|(sql, _)| *sql == statement.sql) {
-            let (prepared, may_prepare) = (prepared.clone(), self.may_prepare.clone());
+            let prepared = prepared.clone();
+            let may_prepare = self.may_prepare.clone();
             return Box::pin(async move {
                 let values: Vec<_> = statement
                     .parameters()

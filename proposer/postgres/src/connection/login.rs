@@ -1,27 +1,28 @@
-//! Finds the host that takes writes, logs in, and checks the server's settings.
+//! Logs in at one address, and checks the server's settings.
 
 use std::error::Error as _;
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant, SystemTime};
 
-use proposer::DatabaseProblem;
 use tokio::time::timeout;
 use tokio_postgres::config::SslMode;
 
 use crate::connection::address::{Address, Host};
 use crate::connection::link::{Connection, Listener, MayPrepare};
 use crate::connection::statement::statement;
+use crate::error::{Error, Result};
 use crate::options::PostgresOptions;
-use crate::trouble::{Result, Trouble};
 
 /// PostgreSQL would cut a longer name, and two services could then share a schema.
 const SCHEMA_BYTES_MAX: usize = 63;
 
 const SETTINGS: &str = "select current_setting('server_version_num')::int8 as version,
     current_setting('synchronous_commit') <> 'off' as commit_waits, current_setting('fsync') = 'on' as has_fsync,
-    current_setting('transaction_isolation') = 'read committed' as is_read_committed";
+    current_setting('transaction_isolation') = 'read committed' as is_read_committed,
+    current_setting('transaction_read_only') = 'on' as is_read_only, pg_postmaster_start_time() as server_start";
 
 /// Without it, each statement that is given up while it waits for a lock would leave a process in the server. It cancels no commit.
 const NOTICE_CLOSE: &str = "set client_connection_check_interval = '1s'";
@@ -38,13 +39,12 @@ pub(crate) struct Target {
     pub(crate) password_advice: Option<String>,
     pub(crate) options: PostgresOptions,
     may_prepare: MayPrepare,
-    /// The host and the address that have worked last, which are tried first.
-    last_server: Arc<Mutex<(usize, Option<IpAddr>)>>,
+    has_warned_of_plain_text: Arc<AtomicBool>,
 }
 
-async fn within<T>(limit: Duration, work: impl Future<Output = Result<T>>) -> Result<T> {
+pub(super) async fn within<T>(limit: Duration, work: impl Future<Output = Result<T>>) -> Result<T> {
     let result = timeout(limit, work).await;
-    result.unwrap_or_else(|_| Err(Trouble::timeout(limit)))
+    result.unwrap_or_else(|_| Err(Error::timeout(limit)))
 }
 
 impl Target {
@@ -54,7 +54,7 @@ impl Target {
             || schema.contains('\0')
             || schema == "$user"
         {
-            return Err(Trouble::settings(format!(
+            return Err(Error::settings(format!(
                 "the name of the schema must have 1 to {SCHEMA_BYTES_MAX} bytes and no zero byte, and must not be `$user`"
             )));
         }
@@ -66,7 +66,7 @@ impl Target {
             password: None,
             password_advice: None,
             options: PostgresOptions::default(),
-            last_server: Arc::default(),
+            has_warned_of_plain_text: Arc::default(),
         })
     }
 
@@ -112,59 +112,24 @@ impl Target {
         within(self.options.timeout, answer).await
     }
 
-    /// Tries each address of each host once. Each has a deadline of its own, so a silent one does not hide the others.
-    pub(super) async fn log_in(&self, listener: Option<&Listener>) -> Result<Connection> {
-        let (hosts, (first, known)) = (&self.address.hosts, *self.last_server());
-        let mut failures = Vec::new();
-        for at in (first..hosts.len()).chain(0..first) {
-            let (host, config) = (&hosts[at], &hosts[at].config);
-            let limit = config
-                .get_connect_timeout()
-                .copied()
-                .unwrap_or(self.options.timeout);
-            let mut addresses = within(limit, host.addresses())
-                .await
-                .unwrap_or_else(|trouble| {
-                    failures.push((host, trouble));
-                    Vec::new()
-                });
-            addresses.sort_by_key(|address| *address != known);
-            for address in addresses {
-                match within(limit, self.log_in_at(host, address, listener)).await {
-                    Ok(connection) => {
-                        *self.last_server() = (at, address);
-                        return Ok(connection);
-                    }
-                    Err(trouble) => failures.push((host, trouble)),
-                }
-            }
-        }
-        // A server that has answered says more than an address without one.
-        let refusal = failures
-            .iter()
-            .find(|(_, it)| it.problem == DatabaseProblem::Settings);
-        let problem = refusal.map_or(DatabaseProblem::Unavailable, |(_, it)| it.problem);
-        let text = |(host, trouble): &(&Host, Trouble)| match hosts.len() {
-            1 => trouble.to_string(),
-            _ => format!("{}: {trouble}", host.name),
-        };
-        let mut texts: Vec<_> = failures.iter().map(text).collect();
-        texts.dedup();
-        Err(Trouble::new(problem, texts.join("; ")))
+    pub(super) fn hosts(&self) -> &[Host] {
+        &self.address.hosts
     }
 
-    fn last_server(&self) -> MutexGuard<'_, (usize, Option<IpAddr>)> {
-        self.last_server
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    /// Returns the time for a lookup or a login at the host with this place in the URL.
+    pub(super) fn login_time(&self, host: usize) -> Duration {
+        let own = self.hosts()[host].config.get_connect_timeout();
+        own.copied().unwrap_or(self.options.timeout)
     }
 
-    async fn log_in_at(
+    /// The caller sets the deadline.
+    pub(super) async fn log_in(
         &self,
-        host: &Host,
+        host: usize,
         address: Option<IpAddr>,
         listener: Option<&Listener>,
     ) -> Result<Connection> {
+        let host = &self.hosts()[host];
         let mut config = host.config.clone();
         if let Some(address) = address {
             config.hostaddr(address);
@@ -173,7 +138,7 @@ impl Target {
             let password = tokio::task::spawn_blocking(move || source()).await;
             let password = password.map_err(io::Error::other).flatten();
             config.password(password.map_err(|error| {
-                Trouble::unavailable(format!("cannot get the password: {error}"))
+                Error::unavailable(format!("cannot get the password: {error}"))
             })?);
         }
         let mut first_error = None;
@@ -181,16 +146,23 @@ impl Target {
             let tls = self.address.tls.connector(attempt)?;
             match config.ssl_mode(attempt).connect(tls).await {
                 Ok((client, socket)) => {
-                    let connection = Connection::new(
+                    let mut connection = Connection::new(
                         client,
                         socket,
                         &self.quoted_schema,
                         &self.may_prepare,
                         listener,
                     );
-                    self.check_settings(&connection).await?;
+                    connection.server_start = self.check_settings(&connection).await?;
                     // Servers on some systems lack it.
                     _ = connection.run_script(NOTICE_CLOSE).await;
+                    if let Some(Listener { channel, .. }) = listener {
+                        connection.run_script(&format!("listen {channel}")).await?;
+                    }
+                    if let Some(error) = first_error.filter(|_| attempt == SslMode::Disable) {
+                        self.warn_of_plain_text(error);
+                    }
+                    connection.opened = Instant::now();
                     return Ok(connection);
                 }
                 // The attempt with TLS says more.
@@ -202,33 +174,50 @@ impl Target {
         // The client has no type for a missing password, but it is neither the server's error nor the network's.
         let is_own =
             error.as_db_error().is_none() && error.source().is_some_and(|it| !it.is::<io::Error>());
-        let mut trouble = Trouble::from(error);
+        let mut error = Error::from(error);
         if let Some(advice) = self
             .password_advice
             .as_ref()
             .filter(|_| is_own && config.get_password().is_none())
         {
-            trouble.what = format!("{trouble}. {advice}");
+            error.what = format!("{error}. {advice}");
         }
-        Err(trouble)
+        Err(error)
     }
 
-    async fn check_settings(&self, connection: &Connection) -> Result {
+    fn warn_of_plain_text(&self, error: tokio_postgres::Error) {
+        if !self.has_warned_of_plain_text.swap(true, Relaxed) {
+            tracing::warn!(
+                "{}: the connection is in plain text, because the login with TLS has failed: {}. Add `sslmode=require` to forbid that",
+                self.place(),
+                Error::from(error)
+            );
+        }
+    }
+
+    /// Returns when the server has started.
+    async fn check_settings(&self, connection: &Connection) -> Result<SystemTime> {
         let rows = connection.send(statement!(SETTINGS)).await?;
         let row = rows.first();
-        let row = row.ok_or_else(|| Trouble::unavailable("the server shows no settings"))?;
+        let row = row.ok_or_else(|| Error::unavailable("the server shows no settings"))?;
+        if row.try_get("is_read_only")? {
+            return Err(Error::read_only());
+        }
         let what = if row.try_get::<_, i64>("version")? < 140_000 {
             "the log needs PostgreSQL 14 or later"
         } else if !row.try_get("commit_waits")? {
             "`synchronous_commit` is off, so a crash would lose acknowledged writes; run `ALTER ROLE ... SET synchronous_commit = on`"
-        } else if !(row.try_get("has_fsync")? || self.options.is_durable_without_fsync) {
+        } else if !(row.try_get("has_fsync")?
+            || self.options.is_durable_without_fsync
+            || self.address.is_durable_without_fsync)
+        {
             "`fsync` is off, so a power loss would lose acknowledged writes; turn it on. If your provider makes commits durable in \
-             another way, set the option `is_durable_without_fsync`"
+             another way, add `durable_without_fsync=true` to the URL, or set the option `is_durable_without_fsync`"
         } else if !row.try_get("is_read_committed")? {
             "the log needs the default isolation level; run `ALTER ROLE ... SET default_transaction_isolation = 'read committed'`"
         } else {
-            return Ok(());
+            return Ok(row.try_get("server_start")?);
         };
-        Err(Trouble::settings(what))
+        Err(Error::settings(what))
     }
 }

@@ -14,7 +14,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
 };
 use tokio_postgres::config::SslMode;
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -22,9 +22,9 @@ use x509_cert::der::oid::db::{rfc4519, rfc5280};
 use x509_cert::der::{Decode as _, Encode as _};
 use x509_cert::{Certificate, TbsCertificate};
 
-use crate::trouble::{Result, Trouble};
+use crate::error::{Error, Result};
 
-type Checked<T> = std::result::Result<T, Error>;
+type Checked<T> = std::result::Result<T, rustls::Error>;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Mode {
@@ -55,7 +55,7 @@ impl Tls {
             None if is_system => Mode::VerifyFull,
             Some(_) if is_system => {
                 let what = "`sslrootcert=system` needs `sslmode=verify-full`, because public authorities certify anybody";
-                return Err(Trouble::settings(what));
+                return Err(Error::settings(what));
             }
             Some("disable") => Mode::Disable,
             Some("allow") => Mode::Allow,
@@ -64,12 +64,13 @@ impl Tls {
             Some("verify-ca") => Mode::VerifyCa,
             Some(_) => {
                 let what = "`sslmode` must be one of: disable, allow, prefer, require, verify-ca, verify-full";
-                return Err(Trouble::settings(what));
+                return Err(Error::settings(what));
             }
         };
-        let (certificate, key) = (take("sslcert"), take("sslkey"));
+        let certificate = take("sslcert");
+        let key = take("sslkey");
         if certificate.is_some() != key.is_some() {
-            return Err(Trouble::settings("give both `sslcert` and `sslkey`"));
+            return Err(Error::settings("give both `sslcert` and `sslkey`"));
         }
         Ok(Self {
             mode,
@@ -95,10 +96,8 @@ impl Tls {
         reason = "the provider with post-quantum algorithms needs cmake"
     )]
     pub(crate) fn connector(&self, attempt: SslMode) -> Result<MakeRustlsConnect> {
-        let (provider, is_used) = (
-            crypto::ring::default_provider(),
-            attempt != SslMode::Disable,
-        );
+        let provider = crypto::ring::default_provider();
+        let is_used = attempt != SslMode::Disable;
         let verifier = Verifier {
             roots: if is_used { self.read_roots()? } else { None },
             checks_name: self.mode == Mode::VerifyFull,
@@ -132,7 +131,7 @@ impl Tls {
         } else if let Some(file) = self.roots.as_ref().map(PathBuf::from).or_else(default) {
             read_certificates("sslrootcert", &file)?
         } else if self.mode >= Mode::VerifyCa {
-            return Err(Trouble::settings(
+            return Err(Error::settings(
                 "this `sslmode` needs the server's authority; add `sslrootcert=FILE` to the URL, or `sslrootcert=system` for a public one",
             ));
         } else {
@@ -144,9 +143,9 @@ impl Tls {
     }
 }
 
-fn unusable(setting: &str, file: &Path, error: impl Display) -> Trouble {
+fn unusable(setting: &str, file: &Path, error: impl Display) -> Error {
     let file = file.display();
-    Trouble::settings(format!("cannot use {file} as `{setting}`: {error}"))
+    Error::settings(format!("cannot use {file} as `{setting}`: {error}"))
 }
 
 fn read_pem(setting: &str, file: &Path) -> Result<Vec<u8>> {

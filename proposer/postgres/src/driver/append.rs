@@ -1,224 +1,150 @@
-//! Writes the leader's proposals. The next row is sent before the last one is confirmed, because the server refuses it if that one fails.
+//! Makes and sends the statements for the rows of the state's pipeline, and reports their answers in order.
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Instant;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
-use proposer::AbortReason;
 use proposer::erased::Proposal;
 use tokio::time::timeout_at;
 
-use super::Driver;
-use crate::connection::{Answer, Connection, Statement};
-use crate::state::intake::NO_LEADER;
-use crate::state::questions::Mark;
-use crate::state::{POLL, Shared, lock};
+use crate::connection::{Answer, Connection, Session, Statement};
+use crate::error::{Error, Result};
+use crate::shared::{Shared, lock};
+use crate::state::Appended;
 use crate::tables::entry;
-use crate::tables::row::{Cursor, PART_BYTES, Reader, signed};
-use crate::trouble::{Result, Trouble};
+use crate::tables::row::NewRow;
 
-/// The rows in flight. With more, a near server gets smaller groups, and a distant one gains little.
-const DEPTH: usize = 3;
-
-struct Unconfirmed {
-    cursor: Cursor,
-    statement: Statement,
-    /// The proposals that this row commits. It is empty unless the row ends an entry.
-    group: Vec<Proposal>,
-    /// The reads that its success answers.
-    mark: Mark,
-    made_at: Instant,
-    attempts: u32,
-}
-
-/// An entry of which not all parts have a row yet.
-struct Splitting {
-    group: Vec<Proposal>,
-    bytes: Vec<u8>,
-    part: usize,
-}
-
-struct Pipeline {
-    term: i64,
-    /// The newest row, which may be unconfirmed.
-    tip: Cursor,
-    rows: VecDeque<Unconfirmed>,
-    /// One for each of the first rows.
+#[derive(Default)]
+pub(super) struct Appender {
+    /// The entry whose parts are getting their rows.
+    entry: Vec<u8>,
+    /// One for each unconfirmed row, with the time at which it was made.
+    statements: VecDeque<(Statement, Instant)>,
+    /// One for each of the first statements, on this connection.
     answers: FuturesOrdered<Answer>,
-    splitting: Option<Splitting>,
+    connection: Option<Arc<Connection>>,
+    /// The number of those answers, including one that has just arrived.
+    sent: usize,
 }
 
-enum Event {
-    Appended,
-    /// The fence has refused the oldest row.
-    Refused,
-    /// Somebody has cancelled the wait for a standby. A repetition waits again.
-    Warned,
-    NewProposals,
-}
-
-impl Pipeline {
-    fn fill(&mut self, shared: &Shared) -> Result {
-        while self.rows.len() < DEPTH {
-            if self.splitting.is_none() {
-                let Some(group) = lock(&shared.intake).take() else {
-                    break;
-                };
-                let bytes = entry::encode(&group.proposals, group.bytes);
-                self.splitting = Some(Splitting {
-                    group: group.proposals,
-                    bytes,
-                    part: 0,
-                });
+impl Appender {
+    pub(super) fn encode(
+        &mut self,
+        shared: &Shared,
+        row: &NewRow,
+        entry: Option<(Vec<Proposal>, usize)>,
+    ) -> Result {
+        if let Some((proposals, bytes)) = entry {
+            self.entry = entry::encode(&proposals, bytes);
+            if self.entry.len() != bytes {
+                return Err(Error::incompatible(
+                    "the encoding of a transaction does not have the length that it states",
+                ));
             }
-            let Some(Splitting { group, bytes, part }) = &mut self.splitting else {
-                break;
-            };
-            let rest = &bytes[*part * PART_BYTES..];
-            let content = &rest[..rest.len().min(PART_BYTES)];
-            let reached = group
-                .last()
-                .filter(|_| rest.len() <= PART_BYTES)
-                .map(|last| last.id.version);
-            let mark = lock(&shared.questions).mark();
-            let (cursor, statement) = self.tip.append(
-                (&shared.target, shared.seal()),
-                self.term,
-                (signed(*part), content),
-                reached,
-            )?;
-            *part += 1;
-            let group = self
-                .splitting
-                .take_if(|_| reached.is_some())
-                .map(|it| it.group)
-                .unwrap_or_default();
-            self.tip = cursor;
-            self.rows.push_back(Unconfirmed {
-                cursor,
-                statement,
-                group,
-                mark,
-                made_at: Instant::now(),
-                attempts: 0,
-            });
+        }
+        // The row is in the pipeline, so the instance cannot go on without it.
+        let statement = row.statement(&shared.target, shared.seal(), &self.entry);
+        let statement = statement.map_err(|error| Error::incompatible(error.what))?;
+        self.statements.push_back((statement, Instant::now()));
+        if row.is_last {
+            self.entry = Vec::new();
         }
         Ok(())
     }
 
-    /// Sends the rows that have no answer on its way, and waits.
-    async fn next_event(&mut self, connection: &Connection, shared: &Shared) -> Result<Event> {
-        connection.prepare(&self.rows[0].statement).await?;
-        for row in self.rows.iter_mut().skip(self.answers.len()) {
-            row.attempts += 1;
-            self.answers
-                .push_back(connection.send(row.statement.clone()));
+    /// Carries out [`Action::Append`](crate::state::Action::Append).
+    pub(super) async fn append(
+        &mut self,
+        shared: &Shared,
+        session: &Session,
+        rows: usize,
+        since: Instant,
+        takes_more: bool,
+    ) {
+        let result = match self
+            .exchange(shared, session, rows, since, takes_more)
+            .await
+        {
+            Ok(None) => return,
+            Ok(Some(result)) => result,
+            Err(error) => {
+                if let Some(connection) = &self.connection {
+                    session.note_failed_commit(connection, &error);
+                }
+                Appended::Failed {
+                    error,
+                    sent: self.sent,
+                }
+            }
+        };
+        if matches!(result, Appended::Committed) {
+            let (_, made) = self.statements.pop_front().expect("an answer has a row");
+            lock(&shared.log_stats).record_flush(made.elapsed());
+        } else {
+            self.answers = FuturesOrdered::new();
         }
-        let answer = tokio::select! {
-            biased;
-            Some(answer) = self.answers.next() => answer?,
-            () = shared.work.notified(), if self.rows.len() < DEPTH => return Ok(Event::NewProposals),
-        };
-        let is_appended = answer.first().map(|row| row.try_get(0)).transpose()?;
-        Ok(match is_appended {
-            Some(true) if connection.take_warning() => Event::Warned,
-            Some(true) => Event::Appended,
-            _ => Event::Refused,
-        })
+        if matches!(result, Appended::Refused) {
+            // The next login tells if a setting was the cause.
+            session.close();
+        }
+        self.sent = self.answers.len();
+        if self.answers.is_empty() {
+            self.connection = None;
+        }
+        if !shared.decide(|state, now, effects| state.count_append(result, now, effects)) {
+            *self = Self::default();
+        }
     }
 
-    /// Whether the server may have a row that commits a proposal.
-    fn is_in_doubt(&self) -> bool {
-        self.rows
-            .iter()
-            .any(|row| row.attempts > 0 && !row.group.is_empty())
-    }
-
-    fn into_proposals(self) -> Vec<Proposal> {
-        let groups = self.rows.into_iter().map(|row| row.group);
-        groups
-            .chain(self.splitting.map(|it| it.group))
-            .flatten()
-            .collect()
-    }
-}
-
-impl Driver<'_> {
-    /// Returns when no proposal waits. If one cannot be committed, it drops all, and the term is over for this instance.
-    pub(super) fn commit_queued(&mut self, term: i64) -> Result {
-        let (shared, patience) = (self.shared, self.shared.target.options.timeout);
-        let mut pipeline = Pipeline {
-            term,
-            tip: self.reader.cursor,
-            rows: VecDeque::new(),
-            answers: FuturesOrdered::new(),
-            splitting: None,
-        };
-        // The server's time begins when there is a row to wait for. Encoding and applying a large entry do not count.
-        let (mut deadline, mut pause) = (None, Duration::ZERO);
-        let trouble = loop {
-            if let Err(trouble) = pipeline.fill(shared) {
-                break trouble;
-            }
-            if pipeline.rows.is_empty() {
-                return Ok(());
-            }
-            let end = *deadline.get_or_insert_with(|| Instant::now() + patience);
-            let event = async {
-                pipeline
-                    .next_event(self.session.connect().await?, shared)
-                    .await
+    /// Returns `None` if the driver is woken first.
+    async fn exchange(
+        &mut self,
+        shared: &Shared,
+        session: &Session,
+        rows: usize,
+        since: Instant,
+        takes_more: bool,
+    ) -> Result<Option<Appended>> {
+        let options = &shared.target.options;
+        let deadline = since + options.timeout;
+        if self.connection.is_none() {
+            let late = || {
+                shared
+                    .dialer
+                    .failure()
+                    .unwrap_or_else(|| Error::timeout(options.timeout))
             };
-            let event = self
-                .runtime
-                .block_on(async { timeout_at(end.into(), event).await });
-            match event.unwrap_or_else(|_| Err(Trouble::timeout(patience))) {
-                Ok(Event::NewProposals) => {}
-                Ok(Event::Warned) => pipeline.answers = FuturesOrdered::new(),
-                Ok(Event::Appended) => {
-                    let row = pipeline.rows.pop_front().expect("an answer has a row");
-                    self.confirm(row)?;
-                    (deadline, pause) = (None, Duration::ZERO);
-                }
-                Ok(Event::Refused) => {
-                    let is_in_doubt = pipeline.rows[0].attempts > 1 && pipeline.is_in_doubt();
-                    // The next login tells if a setting was the cause.
-                    self.session.close();
-                    self.drop_proposals(pipeline.into_proposals(), is_in_doubt, &NO_LEADER);
-                    return Ok(());
-                }
-                Err(trouble) => {
-                    self.session.close();
-                    pipeline.answers = FuturesOrdered::new();
-                    if shared.is_stopping() || Instant::now() + pause + POLL >= end {
-                        break trouble;
-                    }
-                    self.pause(std::mem::replace(&mut pause, POLL));
-                }
-            }
-        };
-        let (is_in_doubt, reason) = (
-            pipeline.is_in_doubt(),
-            AbortReason::DatabaseUnavailable(trouble.what.clone()),
-        );
-        self.drop_proposals(pipeline.into_proposals(), is_in_doubt, &reason);
-        Err(trouble)
-    }
-
-    fn confirm(&mut self, row: Unconfirmed) -> Result {
-        let shared = self.shared;
-        self.reader = Reader::after(row.cursor);
-        *lock(&shared.cursor) = row.cursor;
-        lock(&shared.log_stats).record_flush(row.made_at.elapsed());
-        self.recover();
-        let ends_entry = !row.group.is_empty();
-        self.apply(row.group)?;
-        self.answer(row.mark);
-        self.announce();
-        if ends_entry {
-            self.compactor.poll(shared, &self.replica, self.term);
+            let connected = timeout_at(deadline.into(), session.connect()).await;
+            self.connection = Some(connected.map_err(|_| late())??);
         }
-        Ok(())
+        let connection = self.connection.clone().expect("it was just opened");
+        // A connection that was open before may have died unnoticed.
+        let limit = if connection.opened < since {
+            options.attempt()
+        } else {
+            options.timeout
+        };
+        let exchange = async {
+            connection.prepare(&self.statements[0].0).await?;
+            for (statement, _) in self.statements.range(self.answers.len().min(rows)..rows) {
+                self.answers.push_back(connection.send(statement.clone()));
+            }
+            self.sent = self.answers.len();
+            let answer = tokio::select! {
+                biased;
+                Some(answer) = self.answers.next() => answer?,
+                () = shared.driver.notified(), if takes_more => return Ok(None),
+            };
+            let is_appended = answer.first().map(|row| row.try_get(0)).transpose()?;
+            Ok(Some(match is_appended {
+                Some(true) if connection.take_warning() => Appended::Cancelled { sent: self.sent },
+                Some(true) => Appended::Committed,
+                _ => Appended::Refused,
+            }))
+        };
+        let result = timeout_at((since + limit).into(), exchange).await;
+        result.unwrap_or_else(|_| Err(Error::timeout(limit)))
     }
 }

@@ -11,7 +11,8 @@ use proposer::{JournalOptions, RequestError, threads};
 
 use crate::checkpoint::{self, Checkpoint};
 use crate::options::PostgresOptions;
-use crate::state::{Compaction, Shared, lock};
+use crate::shared::{Shared, lock};
+use crate::state::{Compaction, State};
 
 pub(super) struct Compactor {
     budget: DiskBudget,
@@ -40,8 +41,8 @@ impl Compactor {
         self.current = current;
     }
 
-    /// Ends a save that is complete, and begins one that is due. The replica must have applied everything up to the shared cursor.
-    pub(super) fn poll(&mut self, shared: &Arc<Shared>, replica: &Arc<Replica>, term: Option<i64>) {
+    /// Ends a save that is complete, and begins one that is due. The replica must have applied everything up to the state's anchor.
+    pub(super) fn poll(&mut self, shared: &Arc<Shared>, replica: &Arc<Replica>) {
         if let Some((thread, waiters)) = self.saving.take_if(|(thread, _)| thread.is_finished()) {
             let saved = thread
                 .join()
@@ -51,19 +52,20 @@ impl Compactor {
         if self.saving.is_some() {
             return;
         }
-        let waiters = std::mem::take(&mut *lock(&shared.compactions));
-        let Some(term) = term.filter(|_| lock(&shared.intake).term().is_ok()) else {
-            if term.is_none() && self.retry.take().is_some() {
+        let (waiters, term, cursor) = shared
+            .decide(|state, _, _| (state.take_compactions(), state.open_term(), state.anchor()));
+        let Ok(term) = term.map(|it| it.get().cast_signed()) else {
+            if self.retry.take().is_some() {
                 // The checkpoints are now another instance's duty.
                 lock(&shared.log_stats).checkpoint_error = None;
             }
             for waiter in waiters {
-                let leader = lock(&shared.roster).other_leader();
+                let leader = shared.look(State::other_leader);
                 _ = waiter.send(Err(RequestError::NotLeader { leader }));
             }
             return;
         };
-        let (cursor, saved) = (*lock(&shared.cursor), self.current.cursor);
+        let saved = self.current.cursor;
         let [rows, bytes] = [cursor.seq - saved.seq, cursor.total - saved.total]
             .map(|it| it.try_into().unwrap_or(0));
         self.budget
@@ -76,7 +78,8 @@ impl Compactor {
             return;
         }
         self.budget.begin_save(0);
-        let (own, replica) = (Arc::clone(shared), Arc::clone(replica));
+        let own = Arc::clone(shared);
+        let replica = Arc::clone(replica);
         let thread = threads::builder("postgres-save").spawn(move || {
             own.adopt_thread();
             checkpoint::save(&own, &*replica, term, cursor)
@@ -125,10 +128,9 @@ impl Compactor {
     }
 
     /// Waits for the thread, whose next statement fails after a stop.
-    pub(super) fn finish(&mut self, shared: &Shared) {
+    pub(super) fn finish(&mut self) {
         if let Some((thread, _)) = self.saving.take() {
             _ = thread.join();
         }
-        lock(&shared.compactions).clear();
     }
 }

@@ -1,6 +1,6 @@
 //! An instance among others: linearizable reads, forwarded commands, hand-overs and statistics.
 
-use std::sync::{PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use proposer::{
@@ -9,11 +9,9 @@ use proposer::{
 };
 
 use super::{Instance, request_error};
+use crate::mailbox::{MESSAGE_BYTES_MAX, Message, Reply, kind};
 use crate::options::STATE_BYTES_MAX;
-use crate::state::intake::Errand;
-use crate::state::lock;
-use crate::state::mailbox::{Letter, Reply, kind};
-use crate::state::questions::Question;
+use crate::shared::lock;
 
 /// As long as `compare_members` waits for the hashes of a large state.
 const COMPARISON_TIME: Duration = Duration::from_mins(10);
@@ -23,22 +21,11 @@ impl Instance {
         if let Err(reason) = self.process.check() {
             return confirmation.answer(Err(reason));
         }
-        let shared = &self.shared;
-        // Under this lock, the driver either finds the question at its end, or has ended before.
-        let intake = lock(&shared.intake);
-        let unstarted = self.driver.get().is_none().then_some(AbortReason::Stopped);
-        if let Some(reason) = intake.ended().cloned().or(unstarted) {
-            drop(intake);
-            return confirmation.answer(Err(reason));
+        if self.driver.get().is_none() {
+            return confirmation.answer(Err(AbortReason::Stopped));
         }
-        let deadline = Instant::now() + shared.target.options.timeout;
-        lock(&shared.questions).push(Question {
-            term,
-            deadline,
-            confirmation,
-        });
-        drop(intake);
-        shared.work.notify_one();
+        self.shared
+            .decide(|state, now, effects| state.ask(term, confirmation, now, effects));
     }
 
     fn call(
@@ -50,7 +37,7 @@ impl Instance {
     ) -> ClusterFuture<Reply> {
         let reply = recipient.and_then(|(peer, term)| {
             let deadline = Instant::now() + time;
-            let reply = lock(&self.shared.mailbox).call(Letter {
+            let reply = lock(&self.shared.mailbox).call(Message {
                 peer,
                 call: 0,
                 kind,
@@ -58,9 +45,9 @@ impl Instance {
                 content,
                 deadline,
             })?;
-            self.shared.outbox.notify_one();
+            self.shared.sender.notify_one();
             if !self.shared.target.can_listen() {
-                self.shared.inbox.notify_one();
+                self.shared.receiver.notify_one();
             }
             Ok(reply)
         });
@@ -75,14 +62,7 @@ impl Instance {
     /// Returns the other instance that leads, and its term.
     fn leader(&self) -> Result<(i64, i64), String> {
         self.process.check().map_err(|reason| reason.to_string())?;
-        let roster = lock(&self.shared.roster);
-        match roster.outage() {
-            Some(what) => Err(AbortReason::DatabaseUnavailable(what).to_string()),
-            None if [0, self.shared.id].contains(&roster.leader) => {
-                Err("no instance leads at the moment".to_owned())
-            }
-            None => Ok((roster.leader, roster.term)),
-        }
+        self.shared.look(|state| state.recipient(Instant::now()))
     }
 }
 
@@ -100,18 +80,8 @@ impl Quorum for Instance {
         if let Err(reason) = self.process.check() {
             return confirmation.answer(Err(reason));
         }
-        let mut intake = lock(&self.shared.intake);
-        match intake.term() {
-            Ok(term) if term <= passed => {
-                intake.close_for(Errand::Raise(passed, confirmation));
-                drop(intake);
-                self.shared.work.notify_one();
-            }
-            leads => {
-                drop(intake);
-                confirmation.answer(leads.map(drop));
-            }
-        }
+        self.shared
+            .decide(|state, _, effects| state.raise_term(passed, confirmation, effects));
     }
 }
 
@@ -126,7 +96,7 @@ fn set_once<H: ?Sized>(place: &mut Option<Weak<H>>, new: Weak<H>) -> bool {
 
 impl Cluster for Instance {
     fn leading_term(&self) -> Option<Term> {
-        self.shared.leading_term()
+        self.shared.look(|state| state.leading_term(Instant::now()))
     }
 
     fn changed(&self) -> ClusterFuture<()> {
@@ -162,7 +132,7 @@ impl Cluster for Instance {
     }
 
     fn forward_bytes_max(&self) -> Option<usize> {
-        Some(crate::state::mailbox::LETTER_BYTES_MAX)
+        Some(MESSAGE_BYTES_MAX)
     }
 
     fn restore_bytes_max(&self) -> Option<usize> {
@@ -173,7 +143,7 @@ impl Cluster for Instance {
         if !self.process.is_current() {
             return ClusterStats::default();
         }
-        let mut stats = lock(&self.shared.roster).stats();
+        let mut stats = self.shared.look(|state| state.stats(Instant::now()));
         stats.cluster_id = self
             .shared
             .seal
@@ -199,40 +169,30 @@ impl Cluster for Instance {
 impl Instances for Instance {
     fn hand_over(&self) -> Result<bool, RequestError> {
         self.check_request()?;
-        let (shared, sent) = (&self.shared, Instant::now());
-        let heard = shared
+        let shared = &self.shared;
+        let own = Arc::clone(shared);
+        let listed = shared
             .bulk()
-            .query(shared.heartbeat())
-            .and_then(|rows| shared.hear(sent, &rows));
-        heard.map_err(|trouble| request_error(AbortReason::DatabaseUnavailable(trouble.what)))?;
-        if !lock(&shared.roster).has_successor() {
+            .wait_for(async move { own.send_heartbeat(&*own.bulk().turn().await?).await });
+        listed.map_err(|error| request_error(AbortReason::DatabaseUnavailable(error.what)))?;
+        if !shared.look(|state| state.has_successor(Instant::now())) {
             return Ok(false);
         }
-        let mut intake = lock(&shared.intake);
-        intake.term().map_err(request_error)?;
-        intake.close_for(Errand::HandOver);
-        drop(intake);
-        shared.work.notify_one();
+        shared
+            .decide(|state, _, effects| state.hand_over(effects))
+            .map_err(request_error)?;
         let after = shared.target.options.lease;
-        let waited =
-            shared
-                .leader_changed
-                .wait_timeout_while(lock(&shared.roster), after, |roster| {
-                    roster.other_leader().is_none() && !shared.is_stopping()
-                });
-        let (roster, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        if shared.await_other_leader(after) {
+            return Ok(true);
+        }
         let what = "no other instance has taken over".to_owned();
-        roster
-            .other_leader()
-            .map(|_| true)
-            .ok_or(RequestError::TimedOut { after, what })
+        Err(RequestError::TimedOut { after, what })
     }
 
     fn problems(&self) -> Vec<String> {
-        let roster = lock(&self.shared.roster);
-        let outage = roster
-            .outage()
-            .map(|what| AbortReason::DatabaseUnavailable(what).to_string());
-        outage.into_iter().chain(roster.abstention()).collect()
+        if !self.process.is_current() {
+            return Vec::new();
+        }
+        self.shared.look(|state| state.problems(Instant::now()))
     }
 }

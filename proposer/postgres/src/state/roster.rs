@@ -3,65 +3,49 @@
 use std::time::{Duration, Instant};
 
 use proposer::erased::PayloadType;
-use proposer::{ClusterStats, DatabaseProblem, MemberStats, Peer, Term};
-use tokio_postgres::Row;
+use proposer::{ClusterStats, MemberStats, Peer, Term};
 
-use crate::connection::{Statement, statement};
 use crate::options::PostgresOptions;
-use crate::tables::sql;
-use crate::trouble::{Result, Trouble};
+use crate::tables::listing::{Heartbeat, Listing};
 
 struct Instance {
-    id: i64,
-    name: String,
-    /// The formats in which it writes.
-    formats: Vec<u8>,
-    /// The instances with other formats that it can read.
-    reads: Vec<i64>,
-    /// Whether its last attempt to use the log has worked.
-    is_able: bool,
+    said: Heartbeat,
     lag: i64,
     lease_end: Instant,
 }
 
-impl Instance {
-    fn is_alive(&self) -> bool {
-        Instant::now() < self.lease_end
-    }
-}
-
-pub(crate) struct Roster {
+pub(super) struct Roster {
     own: Instance,
     others: Vec<Instance>,
     lease: Duration,
     payloads: PayloadType,
     /// When the heartbeat was sent that has listed them.
     listed_at: Instant,
-    /// Whether this instance has been in contact for a whole lease, so that all others have had the time to report.
     is_settled: bool,
-    /// The newest term, and its leader or zero.
-    pub(crate) term: i64,
-    pub(crate) leader: i64,
-    /// The formats of the last leader.
+    /// The newest term that a statement has seen, and its leader or zero.
+    pub(super) term: i64,
+    pub(super) leader: i64,
     leader_formats: Vec<u8>,
-    /// A term, and until when nobody should contest it.
-    held: (i64, Instant),
     elections: u64,
-    /// Why the driver's last step has failed, and why the last heartbeat has.
-    pub(crate) log_trouble: Option<String>,
-    pub(crate) heartbeat_trouble: Option<String>,
 }
 
 impl Roster {
-    pub(super) fn new(id: i64, options: &PostgresOptions, payloads: PayloadType) -> Self {
-        let now = Instant::now();
+    pub(super) fn new(
+        id: i64,
+        options: &PostgresOptions,
+        payloads: PayloadType,
+        now: Instant,
+    ) -> Self {
+        let said = Heartbeat {
+            id,
+            name: options.name.clone(),
+            formats: (payloads.formats)(),
+            reads: Vec::new(),
+            is_able: true,
+        };
         Self {
             own: Instance {
-                id,
-                name: options.name.clone(),
-                formats: (payloads.formats)(),
-                reads: Vec::new(),
-                is_able: true,
+                said,
                 lag: 0,
                 lease_end: now,
             },
@@ -73,88 +57,46 @@ impl Roster {
             term: 0,
             leader: 0,
             leader_formats: Vec::new(),
-            held: (0, now),
             elections: 0,
-            log_trouble: None,
-            heartbeat_trouble: None,
         }
     }
 
-    pub(crate) fn formats(&self) -> Vec<u8> {
-        self.own.formats.clone()
+    pub(super) const fn id(&self) -> i64 {
+        self.own.said.id
     }
 
-    pub(super) fn heartbeat(&self, seq: i64, service: i64) -> Statement {
-        let Instance {
-            id,
-            name,
-            formats,
-            reads,
-            ..
-        } = &self.own;
-        let (is_able, lease) = (self.log_trouble.is_none(), millis(self.lease));
-        statement!(
-            sql::HEARTBEAT,
-            *id,
-            name.clone(),
-            formats.clone(),
-            reads.clone(),
-            is_able,
-            seq,
-            lease,
-            service
-        )
+    pub(super) fn heartbeat(&mut self, is_able: bool) -> Heartbeat {
+        self.own.said.is_able = is_able;
+        self.own.said.clone()
     }
 
-    /// Takes the answer to a heartbeat, and returns the row with the head.
-    pub(super) fn hear<'a>(&mut self, sent: Instant, rows: &'a [Row]) -> Result<&'a Row> {
-        let head = rows.first().ok_or_else(|| {
-            let then = "Then check whether somebody has emptied or replaced them";
-            Trouble::loss(
-                DatabaseProblem::Unavailable,
-                "the tables lack the head of this service",
-                then,
-            )
-        })?;
+    pub(super) const fn is_said_to_be_able(&self) -> bool {
+        self.own.said.is_able
+    }
+
+    /// Takes the answer to a heartbeat.
+    pub(super) fn list(&mut self, listing: Listing, sent: Instant, now: Instant) {
         // Both threads send heartbeats, so an older answer may arrive later.
         if sent < self.listed_at {
-            return Ok(head);
+            return;
         }
-        let (now, mut others) = (Instant::now(), Vec::new());
-        for row in rows {
-            let Some(id) = row.try_get("id")? else { break };
-            let left = row.try_get::<_, i64>("left_ms")?.unsigned_abs();
-            others.push(Instance {
-                id,
-                name: row.try_get("name")?,
-                formats: row.try_get("formats")?,
-                reads: row.try_get("reads")?,
-                is_able: row.try_get("is_able")?,
-                lag: row.try_get("lag")?,
-                lease_end: now + Duration::from_millis(left),
-            });
-        }
-        let is_read = |it: &&Instance| {
-            it.formats != self.own.formats && (self.payloads.check_formats)(&it.formats).is_ok()
+        let others = listing.others.into_iter().map(|it| Instance {
+            said: it.heartbeat,
+            lag: it.lag,
+            lease_end: now + it.lease_left,
+        });
+        self.others = others.collect();
+        let is_read = |it: &&Heartbeat| {
+            it.formats != self.own.said.formats
+                && (self.payloads.check_formats)(&it.formats).is_ok()
         };
-        self.own.reads = others.iter().filter(is_read).map(|it| it.id).collect();
-        (self.own.lag, self.own.lease_end) = (head.try_get("own_lag")?, sent + self.lease);
-        (self.others, self.listed_at) = (others, sent);
-        (self.is_settled, self.leader_formats) =
-            (head.try_get("is_settled")?, head.try_get("leader_formats")?);
-        if head.try_get("is_in_place")? {
-            self.hold(head.try_get("term")?, sent);
-        }
-        Ok(head)
-    }
-
-    /// Records that the head had this term at some time after `sent`.
-    pub(crate) fn hold(&mut self, term: i64, sent: Instant) {
-        self.held = self.held.max((term, sent + self.lease));
-    }
-
-    pub(super) fn holds(&self, term: i64) -> bool {
-        self.held.0 == term && Instant::now() < self.held.1
+        let read = self.others.iter().map(|it| &it.said).filter(is_read);
+        self.own.said.reads = read.map(|it| it.id).collect();
+        self.own.lag = listing.own_lag;
+        self.own.lease_end = sent + self.lease;
+        self.listed_at = sent;
+        self.is_settled = listing.is_settled;
+        self.leader_formats = listing.leader_formats;
     }
 
     /// Returns whether that is news.
@@ -162,93 +104,110 @@ impl Roster {
         let is_news = term > self.term || (term == self.term && leader == 0 && self.leader != 0);
         if is_news {
             self.elections += u64::from(leader != 0);
-            (self.term, self.leader) = (term, leader);
+            self.term = term;
+            self.leader = leader;
         }
         is_news
     }
 
-    fn all(&self) -> impl Iterator<Item = &Instance> {
-        self.others.iter().chain([&self.own])
+    fn running_others(&self, now: Instant) -> impl Iterator<Item = &Heartbeat> {
+        let running = self.others.iter().filter(move |it| now < it.lease_end);
+        running.map(|it| &it.said)
     }
 
-    pub(crate) fn has_others(&self) -> bool {
+    pub(super) fn is_in_contact(&self, now: Instant) -> bool {
+        now < self.own.lease_end
+    }
+
+    pub(super) const fn has_others(&self) -> bool {
         !self.others.is_empty()
     }
 
-    /// Whether another instance with this ID runs, and can use the log.
-    pub(crate) fn is_working(&self, id: i64) -> bool {
-        let mut others = self.others.iter();
-        others.any(|it| it.id == id && it.is_able && it.is_alive())
+    pub(super) fn are_all_able(&self) -> bool {
+        self.others.iter().all(|it| it.said.is_able)
+    }
+
+    /// Whether another instance with this ID runs.
+    pub(super) fn is_running(&self, id: i64, now: Instant) -> bool {
+        self.running_others(now).any(|it| it.id == id)
+    }
+
+    /// Whether it also can do the work of a leader.
+    pub(super) fn is_working(&self, id: i64, now: Instant) -> bool {
+        self.running_others(now).any(|it| it.id == id && it.is_able)
+    }
+
+    pub(super) const fn is_led_by_another(&self) -> bool {
+        self.leader != 0 && self.leader != self.id()
     }
 
     /// Names the leader, unless that is this instance.
-    pub(crate) fn other_leader(&self) -> Option<Peer> {
-        let name = || match self.others.iter().find(|it| it.id == self.leader) {
-            Some(leader) => format!("instance {} ({})", leader.id, leader.name),
+    pub(super) fn other_leader(&self) -> Option<Peer> {
+        let name = || match self.others.iter().find(|it| it.said.id == self.leader) {
+            Some(leader) => format!("instance {} ({})", self.leader, leader.said.name),
             None => format!("instance {}", self.leader),
         };
-        (self.leader != 0 && self.leader != self.own.id).then(|| Peer::new(name()))
+        self.is_led_by_another().then(|| Peer::new(name()))
     }
 
     /// Returns an instance that would stop if `candidate` led. Formats that have led before are in the log anyway.
-    fn victim_of(&self, candidate: &Instance) -> Option<&Instance> {
-        let mut running = self.all().filter(|it| it.is_alive());
+    fn victim_of(&self, candidate: &Heartbeat, now: Instant) -> Option<&Heartbeat> {
+        let own = self.is_in_contact(now).then_some(&self.own.said);
+        let mut running = self.running_others(now).chain(own);
         running
             .find(|it| it.formats != candidate.formats && !it.reads.contains(&candidate.id))
             .filter(|_| candidate.formats != self.leader_formats)
     }
 
     /// Whether this instance may stand for an election. After an outage, the first instance that is back does not know all others yet.
-    pub(crate) fn may_lead(&self, has_leader_given_up: bool) -> bool {
+    pub(super) fn may_lead(&self, has_leader_given_up: bool, now: Instant) -> bool {
+        let own = &self.own.said;
         let knows_all =
-            has_leader_given_up || self.is_settled || self.own.formats == self.leader_formats;
-        knows_all && self.victim_of(&self.own).is_none()
+            has_leader_given_up || self.is_settled || own.formats == self.leader_formats;
+        knows_all && self.victim_of(own, now).is_none()
     }
 
-    pub(crate) fn has_successor(&self) -> bool {
-        let mut others = self.others.iter();
-        others.any(|it| it.is_able && it.is_alive() && self.victim_of(it).is_none())
-    }
-
-    /// Says why the database is of no use now, if it is not.
-    pub(crate) fn outage(&self) -> Option<String> {
-        let silence = || "the server has not answered for a whole lease".to_owned();
-        let lapse = || self.heartbeat_trouble.clone().unwrap_or_else(silence);
-        let lapsed = || (!self.own.is_alive()).then(lapse);
-        self.log_trouble.clone().or_else(lapsed)
-    }
-
-    fn has_leader(&self) -> bool {
-        self.own.is_alive() && self.all().any(|it| it.id == self.leader && it.is_alive())
+    pub(super) fn has_successor(&self, now: Instant) -> bool {
+        self.running_others(now)
+            .any(|it| it.is_able && self.victim_of(it, now).is_none())
     }
 
     /// Says why this instance leaves the service without a leader, if it does.
-    pub(crate) fn abstention(&self) -> Option<String> {
-        let victim = self.victim_of(&self.own).filter(|_| !self.has_leader())?;
+    pub(super) fn abstention(&self, now: Instant) -> Option<String> {
+        let is_led = self.leader == self.id() || self.is_working(self.leader, now);
+        let has_leader = self.is_in_contact(now) && is_led;
+        let victim = self
+            .victim_of(&self.own.said, now)
+            .filter(|_| !has_leader)?;
         Some(format!(
             "this instance does not lead, because instance {} ({}) cannot read its tables; let all instances run one release",
             victim.id, victim.name
         ))
     }
 
-    pub(crate) fn stats(&self) -> ClusterStats {
+    /// `leads` says whether this instance does. Another one counts as the leader only while it can do that work.
+    pub(super) fn stats(&self, leads: bool, now: Instant) -> ClusterStats {
         let mut stats = ClusterStats::default();
-        (stats.id, stats.elections) = (self.own.id.cast_unsigned(), self.elections);
+        stats.id = self.id().cast_unsigned();
+        stats.elections = self.elections;
         stats.term = Term::new(self.term.cast_unsigned());
-        for instance in self.all() {
+        for instance in self.others.iter().chain([&self.own]) {
+            let id = instance.said.id;
             let mut member = MemberStats::default();
-            (member.id, member.lag) = (instance.id.cast_unsigned(), instance.lag.cast_unsigned());
-            member.address.clone_from(&instance.name);
+            member.id = id.cast_unsigned();
+            member.lag = instance.lag.cast_unsigned();
+            member.address.clone_from(&instance.said.name);
             member.is_voter = true;
-            member.is_in_contact = self.own.is_alive() && instance.is_alive();
-            member.is_leader = member.is_in_contact && instance.id == self.leader;
+            member.is_in_contact = self.is_in_contact(now) && now < instance.lease_end;
+            let is_at_work = if id == self.id() {
+                leads
+            } else {
+                instance.said.is_able
+            };
+            member.is_leader = member.is_in_contact && id == self.leader && is_at_work;
             stats.members.push(member);
         }
         stats.members.sort_by_key(|member| member.id);
         stats
     }
-}
-
-pub(crate) fn millis(time: Duration) -> i64 {
-    time.as_millis().try_into().unwrap_or(i64::MAX)
 }

@@ -1,8 +1,8 @@
 //! The rows of the log. An entry takes one row, or several in a run, and is committed by its last one.
 //!
 //! A leader that is lost within an entry leaves an unfinished run. The next first part ends it, so every reader drops the same rows.
+//! An entry may be empty. A new leader writes such a row to prove that it can.
 
-use std::borrow::Cow;
 use std::mem;
 
 use proposer::DatabaseProblem;
@@ -10,9 +10,9 @@ use proposer::Version;
 use tokio_postgres::Row;
 
 use crate::connection::{Statement, Target, statement};
+use crate::error::{Error, Result};
 use crate::tables::seal::{Seal, random};
 use crate::tables::{FORMAT, entry, sql};
-use crate::trouble::{Result, Trouble};
 
 /// The most content that a row of the log or of a checkpoint has. So each statement ends within one deadline, however large a restore is.
 pub(crate) const PART_BYTES: usize = 1 << 20;
@@ -57,49 +57,6 @@ impl Cursor {
         ]
     }
 
-    /// Returns the next row, and the statement that appends it. `reached` is the version of the entry, if this is its last part.
-    pub(crate) fn append(
-        self,
-        (target, seal): (&Target, &Seal),
-        term: i64,
-        (part, content): (i64, &[u8]),
-        reached: Option<Version>,
-    ) -> Result<(Self, Statement)> {
-        let next = Self {
-            seq: self.seq + 1,
-            stamp: random(),
-            version: reached.map_or(self.version, |it| it.get().cast_signed()),
-            total: self.total + ROW_BYTES + signed(content.len()),
-        };
-        let is_last = reached.is_some();
-        let data = seal.close(PURPOSE, &next.numbers(part, is_last), content)?;
-        let (home, needs_fsync) = (
-            target.quoted_schema.clone(),
-            !target.options.is_durable_without_fsync,
-        );
-        let Self {
-            seq,
-            stamp,
-            version,
-            total,
-        } = next;
-        let append = statement!(
-            sql::APPEND,
-            home,
-            needs_fsync,
-            term,
-            self.stamp,
-            seq,
-            stamp,
-            version,
-            total,
-            part,
-            is_last,
-            data
-        );
-        Ok((next, append))
-    }
-
     /// Returns the statement that reads the head, and the next rows.
     pub(crate) fn read(self, target: &Target) -> Statement {
         statement!(
@@ -108,6 +65,69 @@ impl Cursor {
             self.seq,
             self.total + READ_BYTES
         )
+    }
+}
+
+/// A row that a leader is about to append.
+pub(crate) struct NewRow {
+    pub(crate) cursor: Cursor,
+    pub(crate) is_last: bool,
+    term: i64,
+    previous_stamp: i64,
+    part: usize,
+}
+
+impl NewRow {
+    /// Returns the row for a part of an entry with this many bytes. `version` is that of the entry's last transaction, if it has one.
+    pub(crate) fn after(
+        previous: Cursor,
+        term: i64,
+        (part, bytes): (usize, usize),
+        version: Option<Version>,
+    ) -> Self {
+        let rest = bytes - part * PART_BYTES;
+        let is_last = rest <= PART_BYTES;
+        let reached = version.filter(|_| is_last);
+        let cursor = Cursor {
+            seq: previous.seq + 1,
+            stamp: random(),
+            version: reached.map_or(previous.version, |it| it.get().cast_signed()),
+            total: previous.total + ROW_BYTES + signed(rest.min(PART_BYTES)),
+        };
+        Self {
+            cursor,
+            is_last,
+            term,
+            previous_stamp: previous.stamp,
+            part,
+        }
+    }
+
+    /// Returns the statement that appends it, given its whole entry.
+    pub(crate) fn statement(
+        &self,
+        target: &Target,
+        seal: &Seal,
+        entry: &[u8],
+    ) -> Result<Statement> {
+        let rest = &entry[self.part * PART_BYTES..];
+        let part = signed(self.part);
+        let numbers = self.cursor.numbers(part, self.is_last);
+        let data = seal.close(PURPOSE, &numbers, &rest[..rest.len().min(PART_BYTES)])?;
+        Ok(statement!(
+            sql::APPEND,
+            target.quoted_schema.clone(),
+            !target.options.is_durable_without_fsync,
+            self.term,
+            self.previous_stamp,
+            self.cursor.seq,
+            self.cursor.stamp,
+            self.cursor.version,
+            self.cursor.total,
+            part,
+            self.is_last,
+            data
+        ))
     }
 }
 
@@ -129,24 +149,24 @@ pub(crate) struct Head {
 }
 
 impl Head {
-    pub(crate) fn of(rows: &[Row], seal: &Seal) -> Result<Self> {
+    fn of(rows: &[Row], seal: &Seal) -> Result<Self> {
         let row = rows.first().ok_or_else(incomplete)?;
+        // Such a server may lag, or have a successor. So it proves neither that a state is the newest, nor that rows are lost.
+        if row.try_get("is_read_only")? {
+            return Err(Error::read_only());
+        }
         let format: i64 = row.try_get("format")?;
         if format != i64::from(FORMAT) {
-            return Err(Trouble::incompatible(format!(
+            return Err(Error::incompatible(format!(
                 "the tables now have format {format}, but this release reads format {FORMAT}; nothing is damaged, use a later release"
             )));
         }
         if row.try_get::<_, i64>("service")? != seal.service {
-            return Err(Trouble::loss(
+            return Err(Error::loss(
                 DatabaseProblem::Incompatible,
                 "the tables were replaced by those of another service",
                 "A restart gives up that state, and continues with those tables",
             ));
-        }
-        // A standby may lag, so it proves neither that a state is the newest, nor that rows are lost.
-        if row.try_get("is_standby")? {
-            return Err(Trouble::unavailable("the server is a standby"));
         }
         Ok(Self {
             term: row.try_get("term")?,
@@ -161,95 +181,131 @@ impl Head {
     }
 }
 
-pub(crate) fn incomplete() -> Trouble {
-    Trouble::loss(
+pub(crate) fn incomplete() -> Error {
+    Error::loss(
         DatabaseProblem::Unavailable,
         "a table of the log is empty",
         "Then wait until its dump is restored, or create the log from a backup in another schema",
     )
 }
 
-pub(crate) fn missing(seq: i64) -> Trouble {
-    Trouble::damaged(format_args!("row {seq} of the log is missing"))
+pub(crate) fn missing(seq: i64) -> Error {
+    Error::damaged(format_args!("row {seq} of the log is missing"))
 }
 
-/// Checks the rows that follow a cursor, and joins them to entries.
-#[derive(Default)]
-pub(crate) struct Reader {
+/// A row whose checksum is right.
+pub(crate) struct LogRow {
     pub(crate) cursor: Cursor,
-    /// The beginning of an entry, and the number of its parts.
-    run: (Vec<u8>, i64),
+    pub(crate) part: i64,
+    pub(crate) is_last: bool,
+    pub(crate) content: Vec<u8>,
 }
 
-impl Reader {
-    pub(crate) fn after(cursor: Cursor) -> Self {
-        let run = Default::default();
-        Self { cursor, run }
-    }
+/// The answer to [`Cursor::read`].
+pub(crate) struct Batch {
+    pub(crate) head: Head,
+    pub(crate) rows: Vec<LogRow>,
+}
 
-    /// Takes the answer to [`Cursor::read`], and returns the entries that it completes.
-    pub(crate) fn take<'a>(
-        &mut self,
-        rows: &'a [Row],
-        head: &Head,
-        seal: &Seal,
-    ) -> Result<Vec<Cow<'a, [u8]>>> {
-        let mut entries = Vec::new();
-        if self.cursor.seq == head.last_seq {
-            return Ok(entries);
-        }
-        for row in rows {
-            let seq = self.cursor.seq + 1;
-            if row.try_get::<_, Option<i64>>("seq")? != Some(seq) {
-                return Err(missing(seq));
-            }
-            let (cursor, part, is_last) = (
-                Cursor::of(row)?,
-                row.try_get("part")?,
-                row.try_get("is_last")?,
-            );
+impl Batch {
+    pub(crate) fn of(answer: &[Row], seal: &Seal) -> Result<Self> {
+        let head = Head::of(answer, seal)?;
+        let mut rows = Vec::with_capacity(answer.len());
+        for row in answer {
+            let Some(seq) = row.try_get::<_, Option<i64>>("seq")? else {
+                break;
+            };
+            let cursor = Cursor::of(row)?;
+            let part = row.try_get("part")?;
+            let is_last = row.try_get("is_last")?;
             let content = seal.open(
                 PURPOSE,
                 &cursor.numbers(part, is_last),
                 row.try_get("data")?,
             );
             let content = content.map_err(|flaw| flaw.of(&format!("row {seq} of the log")))?;
+            rows.push(LogRow {
+                cursor,
+                part,
+                is_last,
+                content: content.into_owned(),
+            });
+        }
+        Ok(Self { head, rows })
+    }
+}
+
+/// Checks that rows follow a cursor, and joins them to entries.
+pub(crate) struct Reader {
+    pub(crate) cursor: Cursor,
+    /// The last row that has completed a transaction. A new reader may begin there.
+    pub(crate) anchor: Cursor,
+    /// The beginning of an entry, and the number of its parts.
+    run: (Vec<u8>, i64),
+}
+
+impl Reader {
+    pub(crate) fn after(anchor: Cursor) -> Self {
+        Self {
+            cursor: anchor,
+            anchor,
+            run: Default::default(),
+        }
+    }
+
+    /// Returns the entries with transactions that a batch completes.
+    pub(crate) fn take(&mut self, batch: Batch) -> Result<Vec<Vec<u8>>> {
+        if batch.rows.is_empty() && self.cursor.seq != batch.head.last_seq {
+            return Err(missing(self.cursor.seq + 1));
+        }
+        let mut entries = Vec::new();
+        for LogRow {
+            cursor,
+            part,
+            is_last,
+            content,
+        } in batch.rows
+        {
+            let seq = self.cursor.seq + 1;
+            if cursor.seq != seq {
+                return Err(missing(seq));
+            }
             let (mut bytes, parts) = mem::take(&mut self.run);
-            if part == 0 && is_last {
-                entries.push(content);
-            } else {
-                if part == 0 {
+            if part == 0 {
+                bytes = content;
+                if !is_last {
                     // Only a single proposal takes several rows.
-                    bytes = Vec::with_capacity(
-                        entry::first_len(&content).unwrap_or(0).min(ENTRY_BYTES_MAX),
-                    );
-                } else if part != parts || bytes.len() + content.len() > ENTRY_BYTES_MAX {
-                    return Err(Trouble::damaged(format_args!(
-                        "row {seq} of the log continues no entry"
-                    )));
+                    let len = entry::first_len(&bytes).unwrap_or(0).min(ENTRY_BYTES_MAX);
+                    bytes.reserve_exact(len.saturating_sub(bytes.len()));
                 }
+            } else if part == parts && bytes.len() + content.len() <= ENTRY_BYTES_MAX {
                 bytes.extend_from_slice(&content);
-                if is_last {
-                    entries.push(Cow::Owned(bytes));
-                } else {
-                    self.run = (bytes, part + 1);
-                }
+            } else {
+                return Err(Error::damaged(format_args!(
+                    "row {seq} of the log continues no entry"
+                )));
             }
             self.cursor = cursor;
+            if !is_last {
+                self.run = (bytes, part + 1);
+            } else if !bytes.is_empty() {
+                self.anchor = cursor;
+                entries.push(bytes);
+            }
         }
         Ok(entries)
     }
 }
 
 /// Returns the proposals in entries whose version is above `known`.
-pub(crate) fn proposals_after<'a>(
-    entries: &'a [Cow<'_, [u8]>],
+pub(crate) fn proposals_after(
+    entries: &[Vec<u8>],
     known: Version,
-) -> Result<Vec<entry::Encoded<'a>>> {
+) -> Result<Vec<entry::Encoded<'_>>> {
     let mut list = Vec::new();
     for bytes in entries {
         entry::split(bytes, &mut list)
-            .ok_or_else(|| Trouble::damaged("an entry of the log is cut short"))?;
+            .ok_or_else(|| Error::damaged("an entry of the log is cut short"))?;
     }
     list.retain(|proposal| proposal.id.version > known);
     Ok(list)

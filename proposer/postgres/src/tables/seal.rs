@@ -8,8 +8,8 @@ use std::borrow::Cow;
 use proposer::cipher::{Cipher, Preamble};
 use proposer::{Key, Stamp};
 
+use crate::error::{Error, Result};
 use crate::tables::FORMAT;
-use crate::trouble::{Result, Trouble};
 
 const STAMP: Stamp = Stamp::new(*b"STATESQL", FORMAT);
 
@@ -27,8 +27,8 @@ pub(crate) enum Flaw {
 }
 
 impl Flaw {
-    pub(crate) fn of(self, row: &str) -> Trouble {
-        Trouble::damaged(match self {
+    pub(crate) fn of(self, row: &str) -> Error {
+        Error::damaged(match self {
             Self::Checksum => format!("{row} is damaged: its checksum is wrong"),
             Self::Authentication => {
                 format!("{row} fails its authentication: it was changed or replaced")
@@ -48,7 +48,7 @@ impl Seal {
                 bytes.extend_from_slice(content);
                 cipher.seal(&mut bytes, size_of::<Preamble>(), &place)
             });
-            sealed.map_err(|error| Trouble::unavailable(format!("cannot encrypt: {error}")))?;
+            sealed.map_err(|error| Error::unavailable(format!("cannot encrypt: {error}")))?;
         } else {
             bytes.extend_from_slice(content);
         }
@@ -71,8 +71,8 @@ impl Seal {
             return Ok(Cow::Borrowed(bytes));
         };
         let opened = bytes.split_first_chunk().and_then(|(preamble, sealed)| {
-            let (cipher, mut content) =
-                (Cipher::of(key, *preamble, purpose).ok()?, sealed.to_vec());
+            let cipher = Cipher::of(key, *preamble, purpose).ok()?;
+            let mut content = sealed.to_vec();
             cipher.open(&mut content, &place).map(|()| content)
         });
         opened.map(Cow::Owned).ok_or(Flaw::Authentication)

@@ -161,7 +161,7 @@ pub(crate) const CHANGE_KEY: &str = concat!(
 pub(crate) const APPEND: &str =
     "select @.statehouse_append($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)";
 
-pub(crate) const READ: &str = "select * from @.statehouse_read($1, $2, $3)";
+pub(crate) const READ: &str = "select *, current_setting('transaction_read_only') = 'on' as is_read_only from @.statehouse_read($1, $2, $3)";
 
 /// Bisects the log for the last row whose version is at most `$1`, or else the first row. An index would slow each append.
 pub(crate) const FIND_VERSION: &str = "with recursive span (low, high) as (
@@ -193,6 +193,15 @@ pub(crate) const END_HALF_SENT: &str = "select pg_terminate_backend(pid) from pg
         and backend_xid is not null and query_start < now() - $2 * interval '1 ms'
         and pid in (select pid from pg_locks
             where relation = to_regclass($1 || '.statehouse_head') and mode in ('RowShareLock', 'RowExclusiveLock'))";
+
+/// A client that is frozen while the server sends it a large answer keeps a snapshot. Only the texts tell our statements from the role's
+/// other ones, such as those of a dump.
+pub(crate) const END_FROZEN_READS: &str = "select pg_terminate_backend(pid) from pg_stat_activity
+    where usename = session_user and datname = current_database() and state = 'active' and wait_event = 'ClientWrite'
+        and query_start < now() - $2 * interval '1 ms'
+        and (strpos(query, ' from ' || $1 || '.statehouse_read($1, $2, $3)') > 0
+            or starts_with(query, 'select data from ' || $1 || '.statehouse_checkpoint where id = $1')
+            or starts_with(query, 'delete from ' || $1 || '.statehouse_mail where ctid'))";
 
 pub(crate) const EPOCH_BEGUN: &str = concat!(
     "update @.statehouse_head head set needs_epoch = false, ",
@@ -284,9 +293,7 @@ pub(crate) const HEARTBEAT: &str = concat!(
         from @.statehouse_head where service = $8 and ",
     no_flush!(),
     " on conflict (id) do update set reads = excluded.reads, is_able = excluded.is_able, lag = excluded.lag, seen_at = now(),
-            joined_at = case when ",
-    lease_left!("prior"),
-    " > 0 then least(prior.joined_at, now()) else now() end
+            joined_at = case when abs(extract(epoch from now() - prior.seen_at)) * 1000 < $9 then least(prior.joined_at, now()) else now() end
         returning lag as own_lag, extract(epoch from now() - joined_at) * 1000 >= lease_ms as is_settled)
     select own_lag, is_settled, term, leader, head.formats as leader_formats, removed_total, checkpoint_at, ",
     in_place!(),
@@ -306,18 +313,30 @@ pub(crate) const LEAVE: &str = concat!(
     no_flush!()
 );
 
+macro_rules! insert_mail {
+    () => {
+        concat!(
+            "insert into @.statehouse_mail
+            select recipient, now(), $1, call, kind, term, data from unnest($2, $3, $4, $5, $6) message (recipient, call, kind, term, data)
+            where ",
+            no_flush!()
+        )
+    };
+}
+
+pub(crate) const SEND: &str = insert_mail!();
+
 /// `NOTIFY` holds a lock of the whole server through its commit, so it never shares one with the log.
-pub(crate) const SEND: &str = concat!(
-    "with sent as (insert into @.statehouse_mail
-        select recipient, now(), $1, call, kind, term, data from unnest($2, $3, $4, $5, $6) letter (recipient, call, kind, term, data)
-        where ",
+pub(crate) const SEND_AND_NOTIFY: &str = concat!(
+    "with sent as (",
+    insert_mail!(),
+    ") select count(pg_notify($7, hint)) from unnest($8) hint where ",
     no_flush!(),
-    ")
-    select count(pg_notify($7, hint)) from unnest($8) hint where ",
-    no_flush!()
+    " and ",
+    limit_wait!()
 );
 
-/// Reading a letter deletes it, so it arrives at most once. The age also limits the dead rows that a scan meets while vacuum is held up.
+/// Reading a message deletes it, so it arrives at most once. The age also limits the dead rows that a scan meets while vacuum is held up.
 pub(crate) const RECEIVE: &str = concat!(
     "delete from @.statehouse_mail where ctid = any (array (
         select place from (
@@ -338,7 +357,7 @@ pub(crate) const RETRACT: &str = concat!(
     " returning call"
 );
 
-/// Removes the instances that are gone, and the letters that nobody will read. It skips rows that a frozen instance has locked.
+/// Removes the instances that are gone, and the messages that nobody will read. It skips rows that a frozen instance has locked.
 pub(crate) const SWEEP: &str = concat!(
     "with gone as (delete from @.statehouse_instance where id in (
         select id from @.statehouse_instance other where ",

@@ -1,0 +1,269 @@
+//! Chooses the server for all connections of an instance, logs in there, and backs off after a failure.
+//!
+//! Invariant: a connection is used only while its generation is the current one. Leaving a server, or finding another, begins the next.
+
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use proposer::DatabaseProblem;
+use tokio::time::{sleep, sleep_until};
+
+use crate::connection::address::Host;
+use crate::connection::link::{Connection, Listener};
+use crate::connection::login::{Target, within};
+use crate::error::{Error, Origin, Result};
+use crate::options::POLL;
+
+/// A host by its place in the URL, and one of its addresses.
+type Address = (usize, Option<IpAddr>);
+
+/// Whether a connection may look for another server.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    /// For the connection that is always in use, so that it notices a failure first.
+    AnyServer,
+    /// It looks for a server only if none is chosen. So its failed login disturbs no connection that works.
+    ChosenServer,
+}
+
+pub(crate) struct Dialer {
+    pub(crate) target: Arc<Target>,
+    choice: Mutex<Choice>,
+    /// Held during a search, and during a login at the chosen server.
+    searches: tokio::sync::Mutex<Backoff>,
+    logins: tokio::sync::Mutex<Backoff>,
+}
+
+#[derive(Default)]
+struct Choice {
+    generation: u64,
+    /// The address that has worked last, and when its server has started. A proxy may lead one address to another server.
+    last: Option<(Address, SystemTime)>,
+    is_left: bool,
+    /// Why the last search has failed, if it has.
+    failure: Option<Error>,
+}
+
+/// The last failure, its time, and the pause that follows it.
+#[derive(Default)]
+struct Backoff(Option<(Error, Instant, Duration)>);
+
+impl Dialer {
+    pub(crate) fn new(target: &Arc<Target>) -> Arc<Self> {
+        Arc::new(Self {
+            target: Arc::clone(target),
+            choice: Mutex::default(),
+            searches: tokio::sync::Mutex::default(),
+            logins: tokio::sync::Mutex::default(),
+        })
+    }
+
+    fn choice(&self) -> MutexGuard<'_, Choice> {
+        self.choice.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn is_current(&self, connection: &Connection) -> bool {
+        self.choice().generation == connection.generation
+    }
+
+    /// Returns why no server is chosen, if a search has failed.
+    pub(crate) fn failure(&self) -> Option<Error> {
+        self.choice().failure.clone()
+    }
+
+    /// Makes all connections leave the server of this generation. The next search tries it last.
+    pub(super) fn leave(&self, generation: u64) {
+        let mut choice = self.choice();
+        if choice.generation == generation {
+            choice.generation += 1;
+            choice.is_left = true;
+        }
+    }
+
+    /// Waits for the pause after the last failure. Callers that wait for the same attempt share its error.
+    pub(super) async fn connect(
+        &self,
+        reach: Reach,
+        listener: Option<&Listener>,
+    ) -> Result<Connection> {
+        let arrived = Instant::now();
+        let chosen = || {
+            let choice = self.choice();
+            let is_chosen =
+                reach == Reach::ChosenServer && !choice.is_left && choice.failure.is_none();
+            let (address, _) = choice.last.filter(|_| is_chosen)?;
+            Some((address, choice.generation))
+        };
+        let (address, generation) = if let Some(chosen) = chosen() {
+            chosen
+        } else {
+            let mut backoff = self.searches.lock().await;
+            let Some(chosen) = chosen() else {
+                backoff.wait(arrived).await?;
+                let found = self.search(listener).await;
+                self.choice().failure = found.as_ref().err().cloned();
+                return backoff.note(found, &self.target);
+            };
+            chosen
+        };
+        let mut backoff = self.logins.lock().await;
+        backoff.wait(arrived).await?;
+        let result = self.log_in(address, listener).await;
+        if result.as_ref().is_err_and(Error::calls_for_another_server) {
+            self.leave(generation);
+        }
+        let result = backoff.note(result, &self.target);
+        let mut connection = result?;
+        // Another connection may have left this server meanwhile.
+        connection.generation = generation;
+        if self.is_current(&connection) {
+            self.choose(address, &mut connection);
+        }
+        Ok(connection)
+    }
+
+    async fn log_in(&self, (host, ip): Address, listener: Option<&Listener>) -> Result<Connection> {
+        within(
+            self.target.login_time(host),
+            self.target.log_in(host, ip, listener),
+        )
+        .await
+    }
+
+    fn choose(&self, address: Address, connection: &mut Connection) {
+        let mut choice = self.choice();
+        let server = (address, connection.server_start);
+        if choice.last.replace(server) != Some(server) {
+            choice.generation += 1;
+        }
+        choice.is_left = false;
+        connection.generation = choice.generation;
+    }
+
+    /// Tries each address. A silent one holds up the next only for one attempt's time, and meanwhile the earlier ones are tried again.
+    async fn search(&self, listener: Option<&Listener>) -> Result<Connection> {
+        let options = &self.target.options;
+        let (addresses, mut failures) = self.addresses().await;
+        let attempt = async |address: Address, pause: Option<Duration>| {
+            if let Some(pause) = pause {
+                sleep(pause).await;
+            }
+            (address, pause, self.log_in(address, listener).await)
+        };
+        let mut attempts = FuturesUnordered::new();
+        let mut untried = addresses.into_iter();
+        let mut first_attempts = 0;
+        let mut next_start = Instant::now();
+        while first_attempts + untried.len() > 0 {
+            tokio::select! {
+                biased;
+                Some((address, pause, result)) = attempts.next() => match result {
+                    Ok(mut connection) => {
+                        self.choose(address, &mut connection);
+                        return Ok(connection);
+                    }
+                    Err(error) => {
+                        attempts.push(attempt(address, Some(longest_pause(&error, &self.target))));
+                        if pause.is_none() {
+                            first_attempts -= 1;
+                            next_start = Instant::now();
+                            failures.push((address.0, error));
+                        }
+                    }
+                },
+                () = until(next_start), if untried.len() > 0 => {
+                    attempts.extend(untried.next().map(|address| attempt(address, None)));
+                    first_attempts += 1;
+                    next_start = Instant::now() + options.attempt();
+                }
+            }
+        }
+        Err(self.summarize(&failures))
+    }
+
+    /// Looks all hosts up. The last server comes first, or last if it was left. Also returns the lookups that have failed.
+    async fn addresses(&self) -> (Vec<Address>, Vec<(usize, Error)>) {
+        let lookup = async |(at, host): (usize, &Host)| {
+            (
+                at,
+                within(self.target.login_time(at), host.addresses()).await,
+            )
+        };
+        let lookups = self.target.hosts().iter().enumerate().map(lookup);
+        let mut addresses = Vec::new();
+        let mut failures = Vec::new();
+        for (host, found) in futures_util::future::join_all(lookups).await {
+            match found {
+                Ok(found) => addresses.extend(found.into_iter().map(|ip| (host, ip))),
+                Err(error) => failures.push((host, error)),
+            }
+        }
+        let choice = self.choice();
+        let last = choice
+            .last
+            .and_then(|(last, _)| addresses.iter().position(|it| *it == last));
+        if let Some(last) = last {
+            addresses.rotate_left(last + usize::from(choice.is_left));
+        }
+        (addresses, failures)
+    }
+
+    fn summarize(&self, failures: &[(usize, Error)]) -> Error {
+        let hosts = self.target.hosts();
+        let text = |(host, error): &(usize, Error)| match hosts {
+            [_] => error.to_string(),
+            _ => format!("{}: {error}", hosts[*host].name),
+        };
+        let mut texts: Vec<_> = failures.iter().map(text).collect();
+        // The order of the attempts must not make the same failure look new.
+        texts.sort();
+        texts.dedup();
+        let mut summary = Error::unavailable(texts.join("; "));
+        // A server that has answered says more than an address without one.
+        for (_, error) in failures {
+            if error.problem == DatabaseProblem::Settings {
+                summary.problem = error.problem;
+            }
+            if error.origin == Origin::Refusal {
+                summary.origin = error.origin;
+            }
+        }
+        summary
+    }
+}
+
+/// A timer would round the time up to a millisecond.
+async fn until(time: Instant) {
+    if Instant::now() < time {
+        sleep_until(time.into()).await;
+    }
+}
+
+/// Providers ban a client for refused logins, but a server that is away should be found soon.
+fn longest_pause(error: &Error, target: &Target) -> Duration {
+    let is_refused = error.origin == Origin::Refusal || error.problem == DatabaseProblem::Settings;
+    let heartbeats = if is_refused { 3 } else { 1 };
+    (target.options.heartbeat() * heartbeats).max(POLL)
+}
+
+impl Backoff {
+    async fn wait(&self, arrived: Instant) -> Result {
+        match &self.0 {
+            Some((error, failed, _)) if *failed > arrived => return Err(error.clone()),
+            Some((_, failed, pause)) => until(*failed + *pause).await,
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn note(&mut self, result: Result<Connection>, target: &Target) -> Result<Connection> {
+        let pause = self.0.take().map_or(POLL, |(_, _, pause)| pause * 2);
+        result.inspect_err(|error| {
+            let pause = pause.min(longest_pause(error, target));
+            self.0 = Some((error.clone(), Instant::now(), pause));
+        })
+    }
+}

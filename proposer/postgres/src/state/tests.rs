@@ -1,0 +1,282 @@
+//! The rules of the state, with scripted answers and times.
+
+use std::time::Duration;
+
+use proposer::erased::{self, Proposal};
+use proposer::testing::Blob;
+use proposer::{Epoch, Incarnation, Outcome, ProposalId, Version};
+
+use super::*;
+use crate::tables::listing::Listed;
+use crate::tables::row::{Head, PART_BYTES};
+
+const OWN: i64 = 1;
+const OTHER: i64 = 2;
+
+struct Script {
+    state: State,
+    now: Instant,
+    effects: Effects,
+    /// The term and the leader that each answer has.
+    head: (i64, i64),
+    is_other_able: bool,
+}
+
+impl Script {
+    /// Another instance leads term 5.
+    fn follower() -> Self {
+        let now = Instant::now();
+        let mut script = Self {
+            state: State::new(
+                OWN,
+                &PostgresOptions::default(),
+                PayloadType::of::<Blob>(),
+                true,
+                now,
+            ),
+            now,
+            effects: Effects::default(),
+            head: (5, OTHER),
+            is_other_able: true,
+        };
+        script.hear();
+        script.state.end_start();
+        assert!(matches!(script.run(), Action::Wait(_)));
+        script
+    }
+
+    /// It leads term 6.
+    fn leader() -> Self {
+        let mut script = Self::follower();
+        script.head = (5, 0);
+        script.pass(1);
+        script.win();
+        assert!(matches!(script.run(), Action::Wait(_)));
+        assert_eq!(script.leads(), Some(6));
+        script
+    }
+
+    fn next(&mut self) -> Action {
+        self.state
+            .next(LogPosition::default(), self.now, &mut self.effects)
+    }
+
+    /// Returns the next action that writes or waits. Reads find no new rows.
+    fn run(&mut self) -> Action {
+        loop {
+            match self.next() {
+                Action::Read(cursor) => self.read(cursor),
+                Action::List => self.hear(),
+                Action::Call(Call::Settle(outcomes, dropped)) if !dropped.is_empty() => {
+                    return Action::Call(Call::Settle(outcomes, dropped));
+                }
+                Action::Call(_) | Action::Encode(..) | Action::Prepare { .. } => {}
+                action => return action,
+            }
+        }
+    }
+
+    fn read(&mut self, cursor: Cursor) {
+        let head = Head {
+            term: self.head.0,
+            leader: self.head.1,
+            is_in_place: true,
+            checkpoint_seq: 0,
+            last_seq: cursor.seq,
+            own_stamp: Some(cursor.stamp),
+        };
+        let batch = Batch {
+            head,
+            rows: Vec::new(),
+        };
+        self.state.read(batch, self.now, &mut self.effects).unwrap();
+    }
+
+    fn hear(&mut self) {
+        let other = Listed {
+            heartbeat: Heartbeat {
+                id: OTHER,
+                is_able: self.is_other_able,
+                ..self.state.heartbeat(self.now)
+            },
+            lag: 0,
+            lease_left: self.state.options.lease,
+        };
+        let listing = Listing {
+            term: self.head.0,
+            leader: self.head.1,
+            is_in_place: true,
+            is_settled: true,
+            others: vec![other],
+            ..Listing::default()
+        };
+        self.state
+            .hear(Ok(listing), self.now, self.now, &mut self.effects);
+    }
+
+    /// The heartbeats go on.
+    fn pass(&mut self, seconds: u64) {
+        self.now += Duration::from_secs(seconds);
+        self.hear();
+    }
+
+    fn win(&mut self) {
+        let Action::Elect { seen, least } = self.run() else {
+            panic!("it does not stand");
+        };
+        assert_eq!(seen, self.head.0);
+        self.head = (least, OWN);
+        self.state.count_election(Some((least, false)), self.now);
+    }
+
+    fn propose(&mut self, size: usize) -> bool {
+        let id = ProposalId {
+            term: Term::new(6),
+            incarnation: Incarnation::ZERO,
+            version: Version::new(1),
+        };
+        let proposal = Proposal {
+            id,
+            epoch: Epoch::default(),
+            payload: erased::payload(Blob::new(0, 8)),
+        };
+        self.state
+            .propose(proposal, size, &mut self.effects)
+            .is_ok()
+    }
+
+    fn append(&mut self, result: Appended) {
+        assert!(matches!(self.run(), Action::Append { .. }));
+        self.state.count_append(result, self.now, &mut self.effects);
+    }
+
+    /// Lets the oldest row wait for a whole timeout.
+    fn time_out(&mut self) {
+        assert!(matches!(self.run(), Action::Append { .. }));
+        self.pass(10);
+        let error = Error::timeout(self.state.options.timeout);
+        self.append(Appended::Failed { error, sent: 1 });
+        let Action::Call(Call::Settle(outcomes, _)) = self.run() else {
+            panic!("the proposal still waits");
+        };
+        assert!(matches!(outcomes[..], [Outcome::Unknown { .. }]));
+    }
+
+    fn leads(&self) -> Option<u64> {
+        self.state.leading_term(self.now).map(Term::get)
+    }
+
+    fn problems(&self) -> String {
+        self.state.problems(self.now).join("; ")
+    }
+}
+
+#[test]
+fn a_winner_reads_the_log_before_it_leads() {
+    let mut script = Script::follower();
+    script.head = (5, 0);
+    script.pass(1);
+    script.win();
+    assert!(matches!(script.next(), Action::Read(_)));
+    assert_eq!(script.leads(), None);
+}
+
+#[test]
+fn a_heartbeat_only_makes_a_leader_resign() {
+    let mut script = Script::leader();
+    assert!(script.propose(8));
+    script.head = (7, OTHER);
+    script.hear();
+    assert!(script.leads().is_none() && matches!(script.state.role, Role::Leading(_)));
+    script.append(Appended::Refused);
+    assert!(matches!(script.state.role, Role::Following(_)));
+    assert_eq!(script.problems(), "");
+}
+
+#[test]
+fn only_a_new_row_ends_a_problem_with_writes() {
+    let mut script = Script::leader();
+    assert!(script.propose(8));
+    script.time_out();
+    assert!(matches!(script.run(), Action::Wait(_)));
+    assert!(script.problems().contains("commits no write"));
+    assert!(!script.state.heartbeat(script.now).is_able);
+    script.pass(1);
+    script.win();
+    assert!(matches!(script.run(), Action::Append { .. }));
+    assert!(script.leads().is_none() && !script.problems().is_empty());
+    script.append(Appended::Committed);
+    script.run();
+    assert_eq!(script.leads(), Some(7));
+    assert_eq!(script.problems(), "");
+}
+
+#[test]
+fn a_leader_that_steps_down_within_an_entry_reads_that_entry_from_its_beginning() {
+    let mut script = Script::leader();
+    assert!(script.propose(PART_BYTES + 1));
+    script.append(Appended::Committed);
+    assert_eq!(script.state.cursor().seq, 1);
+    script.time_out();
+    assert!(matches!(script.next(), Action::Read(Cursor { seq: 0, .. })));
+}
+
+#[test]
+fn a_call_counts_as_blocked_after_a_time_that_grows_with_its_work() {
+    for (bytes, is_blocked) in [(0, true), (100 << 20, false)] {
+        let mut script = Script::leader();
+        assert!(script.propose(8));
+        script.append(Appended::Committed);
+        assert!(matches!(script.next(), Action::Call(Call::ApplyGroup(..))));
+        script.state.extend_call(bytes);
+        script.pass(60);
+        assert_eq!(script.problems().contains("a callback blocks"), is_blocked);
+        assert_eq!(script.state.heartbeat(script.now).is_able, !is_blocked);
+        script.run();
+        assert_eq!(script.problems(), "");
+    }
+}
+
+#[test]
+fn a_follower_replaces_a_leader_that_runs_but_cannot_work() {
+    let mut script = Script::follower();
+    script.pass(3_600);
+    assert!(matches!(script.run(), Action::Wait(_)));
+    assert_eq!(script.problems(), "");
+    script.is_other_able = false;
+    script.pass(1);
+    script.win();
+    script.append(Appended::Committed);
+    script.run();
+    assert_eq!(script.leads(), Some(6));
+}
+
+#[test]
+fn only_a_later_statement_answers_a_read() {
+    let mut script = Script::follower();
+    script.pass(1);
+    let Action::Read(cursor) = script.next() else {
+        panic!("it does not poll");
+    };
+    script.state.ask(
+        None,
+        Confirmation::new(drop),
+        script.now,
+        &mut script.effects,
+    );
+    script.read(cursor);
+    assert!(matches!(script.next(), Action::Read(_)) && script.effects.answers.is_empty());
+    script.read(cursor);
+    script.run();
+    assert!(matches!(script.effects.answers[..], [(_, Ok(()))]));
+}
+
+#[test]
+fn a_follower_deposes_the_leader_of_a_lower_term_than_it_has_seen() {
+    let mut script = Script::follower();
+    script.head = (3, OTHER);
+    script.pass(1);
+    assert!(matches!(script.run(), Action::Depose(5)));
+    script.head = (6, OTHER);
+    assert!(matches!(script.run(), Action::Wait(_)));
+}

@@ -1,0 +1,106 @@
+//! A heartbeat, and the list of instances with which the server answers it.
+
+use std::time::{Duration, SystemTime};
+
+use proposer::DatabaseProblem;
+use tokio_postgres::Row;
+
+use crate::connection::{Statement, statement};
+use crate::error::{Error, Result};
+use crate::options::{PostgresOptions, millis};
+use crate::tables::sql;
+
+/// What an instance says about itself.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Heartbeat {
+    pub(crate) id: i64,
+    pub(crate) name: String,
+    /// The formats in which it writes.
+    pub(crate) formats: Vec<u8>,
+    /// The instances with other formats that it can read.
+    pub(crate) reads: Vec<i64>,
+    /// Whether it could do the work of a leader.
+    pub(crate) is_able: bool,
+}
+
+/// Another instance that runs.
+pub(crate) struct Listed {
+    pub(crate) heartbeat: Heartbeat,
+    pub(crate) lag: i64,
+    pub(crate) lease_left: Duration,
+}
+
+#[derive(Default)]
+pub(crate) struct Listing {
+    pub(crate) term: i64,
+    pub(crate) leader: i64,
+    pub(crate) is_in_place: bool,
+    /// The formats of the last leader.
+    pub(crate) leader_formats: Vec<u8>,
+    pub(crate) own_lag: i64,
+    /// Whether this instance has been in contact for a whole lease, so that all others have had the time to report.
+    pub(crate) is_settled: bool,
+    pub(crate) others: Vec<Listed>,
+    /// The size of the rows that checkpoints have removed from the log.
+    pub(crate) removed_total: i64,
+    pub(crate) checkpoint_at: Option<SystemTime>,
+}
+
+impl Heartbeat {
+    /// `seq` is the newest row that the instance has.
+    pub(crate) fn statement(self, seq: i64, service: i64, options: &PostgresOptions) -> Statement {
+        // After two missed heartbeats, the lease of an instance with the same outage may have ended.
+        let gap_max = options.heartbeat() * 5 / 2;
+        statement!(
+            sql::HEARTBEAT,
+            self.id,
+            self.name,
+            self.formats,
+            self.reads,
+            self.is_able,
+            seq,
+            millis(options.lease),
+            service,
+            millis(gap_max)
+        )
+    }
+}
+
+impl Listing {
+    pub(crate) fn of(rows: &[Row]) -> Result<Self> {
+        let head = rows.first().ok_or_else(|| {
+            Error::loss(
+                DatabaseProblem::Unavailable,
+                "the tables lack the head of this service",
+                "Then check whether somebody has emptied or replaced them",
+            )
+        })?;
+        let mut others = Vec::new();
+        for row in rows {
+            let Some(id) = row.try_get("id")? else { break };
+            let left = row.try_get::<_, i64>("left_ms")?.unsigned_abs();
+            others.push(Listed {
+                heartbeat: Heartbeat {
+                    id,
+                    name: row.try_get("name")?,
+                    formats: row.try_get("formats")?,
+                    reads: row.try_get("reads")?,
+                    is_able: row.try_get("is_able")?,
+                },
+                lag: row.try_get("lag")?,
+                lease_left: Duration::from_millis(left),
+            });
+        }
+        Ok(Self {
+            term: head.try_get("term")?,
+            leader: head.try_get("leader")?,
+            is_in_place: head.try_get("is_in_place")?,
+            leader_formats: head.try_get("leader_formats")?,
+            own_lag: head.try_get("own_lag")?,
+            is_settled: head.try_get("is_settled")?,
+            others,
+            removed_total: head.try_get("removed_total")?,
+            checkpoint_at: head.try_get("checkpoint_at")?,
+        })
+    }
+}

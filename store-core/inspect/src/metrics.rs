@@ -74,6 +74,10 @@ const CLUSTER: &[Metric<ClusterStats>] = &[
     ("raft_elections", Counter, "Elections with a winner.", |of| of.elections),
 ];
 #[rustfmt::skip]
+const PROBLEMS: &[Metric<usize>] = &[
+    ("store_instance_problems", Gauge, "Reasons why commands through this instance fail.", |count| *count as u64),
+];
+#[rustfmt::skip]
 const MEMBER: &[Metric<MemberStats>] = &[
     ("raft_member_leader", Gauge, "Whether a member leads.", |of| of.is_leader.into()),
     ("raft_member_voter", Gauge, "Whether a member has a vote.", |of| of.is_voter.into()),
@@ -205,6 +209,15 @@ impl<S: Schema> Collector for Metrics<S> {
                 members.map(|member| (Some(("member", member.id.to_string())), member)),
             )?;
         }
+        let instances = self
+            .store
+            .cluster()
+            .and_then(proposer::Cluster::as_instances);
+        encode(
+            &mut out,
+            PROBLEMS,
+            instances.map(|it| (None, it.problems().len())),
+        )?;
         if let Some(commands) = &self.commands {
             encode_commands(&mut out, &commands.read())?;
         }

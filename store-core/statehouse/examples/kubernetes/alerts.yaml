@@ -8,6 +8,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No pod knows a leader, so the service takes no writes.
+      - alert: JobsCommandsFail
+        # Only a log in PostgreSQL has this metric.
+        expr: store_instance_problems{job="jobs"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Commands through {{ $labels.instance }} fail. `status` shows why.
       - alert: JobsMemberAway
         # Only voters count, and only as the pods that know a leader see them.
         expr: |

@@ -36,6 +36,7 @@ metadata: { name: jobs, namespace: prod }
 spec:
   replicas: 2
   minReadySeconds: 5
+  progressDeadlineSeconds: 900
   strategy:
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
   selector:
@@ -56,6 +57,7 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
+          matchLabelKeys: [pod-template-hash]
           labelSelector:
             matchLabels: { app: jobs }
       containers:

@@ -105,8 +105,8 @@ pub(crate) enum What {
         #[arg(long, value_name = "N", default_value_t = 50)]
         rounds: u32,
     },
-    /// Kill, freeze and cut off three instances of the log in `PostgreSQL`, and crash and replace their server, while clients send commands
-    /// and read. Needs the programs of `PostgreSQL`, and takes those on the `PATH` first.
+    /// Kill, freeze and cut off three instances of the log in `PostgreSQL`, and crash, stall and replace their server, while clients send
+    /// commands and read. Needs the programs of `PostgreSQL`, and takes those on the `PATH` first.
     Postgres {
         /// The time for all seeds, after their build. One takes about half a minute.
         #[arg(long, value_name = "N", default_value_t = 20)]

@@ -38,12 +38,13 @@ type Check<R> = (&'static str, fn(&Trio<R>));
 /// If the log violates its contract. The last line that the suite has printed names the duty.
 pub fn replication<R: Replicas>(make: impl Fn() -> R) {
     #[rustfmt::skip]
-    let checks: [Check<R>; 7] = [
+    let checks: [Check<R>; 8] = [
         ("Let followers apply what the leader commits", followers_apply_the_same),
         ("Answer a read only with everything that was committed before", reads_are_linearizable),
         ("Answer no read on a replica that is cut off", a_lone_follower_answers_no_read),
         ("Fence a leader that is cut off", a_deposed_leader_commits_nothing),
         ("Forward a request to the leader's handler, at most once", requests_reach_the_leader_once),
+        ("Replace a leader whose callback is blocked", a_blocked_leader_has_a_successor),
         ("Raise the term", the_term_can_be_raised),
         ("Elect another leader after a stop", a_stopped_leader_has_a_successor),
     ];
@@ -297,6 +298,30 @@ fn requests_reach_the_leader_once<R: Replicas>(trio: &Trio<R>) {
             Err(error) => assert_eq!(count, 0, "forward: a handler has got it, despite `{error}`"),
         }
     }
+}
+
+fn a_blocked_leader_has_a_successor<R: Replicas>(trio: &Trio<R>) {
+    let (old, term) = trio.commit(0);
+    trio.await_agreement();
+    let (log, recorder) = &trio.all[old];
+    let (enter, entered) = mpsc::channel();
+    let (release, released) = mpsc::channel::<()>();
+    recorder.inside_next_apply(move |_| {
+        _ = enter.send(());
+        _ = released.recv();
+    });
+    thread::scope(|scope| {
+        // A log may apply on the thread that proposes.
+        scope.spawn(|| recorder.submit(log, Blob::new(1, 40)));
+        let (_, next) = trio.commit_without(Some(old), 2);
+        assert!(next > term, "lead: the next term is greater");
+        entered
+            .recv_timeout(PATIENCE)
+            .expect("apply: the old leader gets the commits");
+        drop(release);
+    });
+    trio.commit(3);
+    trio.await_agreement();
 }
 
 fn the_term_can_be_raised<R: Replicas>(trio: &Trio<R>) {

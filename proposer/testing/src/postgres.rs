@@ -249,7 +249,8 @@ impl PostgresServer {
         self.write(&users, &format!("\"{role}\" \"{password}\"\n"));
         let text = format!(
             "[databases]\n* = host=127.0.0.1 port={server}\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n\
-             auth_type = scram-sha-256\nauth_file = {users}\npool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n"
+             auth_type = scram-sha-256\nauth_file = {users}\npool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n\
+             admin_users = {role}\n"
         );
         self.write(&settings, &text);
         let mut command = self.as_owner("sh".as_ref());

@@ -28,6 +28,8 @@ struct State {
     sockets: Vec<std::sync::Weak<TcpStream>>,
     /// Grows with each cut, which drops the bytes that are held back.
     cuts: u64,
+    /// Grows each time that all connections are forgotten.
+    lapses: u64,
     is_dropped: bool,
 }
 
@@ -49,6 +51,7 @@ impl Proxy {
             server,
             sockets: Vec::new(),
             cuts: 0,
+            lapses: 0,
             is_dropped: false,
         };
         let (port, shared) = (
@@ -75,6 +78,7 @@ impl Proxy {
                         Pipe {
                             shared,
                             cuts,
+                            lapses: state.lapses,
                             is_answer,
                             delay,
                         }
@@ -108,6 +112,11 @@ impl Proxy {
         self.shared.1.notify_all();
     }
 
+    /// Lets the open connections fall silent for good, as a gateway does that has forgotten them. New ones work.
+    pub fn forget(&self) {
+        self.shared.0.lock().unwrap().lapses += 1;
+    }
+
     /// Closes all connections, and leads new ones to another server.
     pub fn switch_to(&self, server: u16) {
         self.shared.0.lock().unwrap().server = server;
@@ -127,6 +136,7 @@ impl Drop for Proxy {
 struct Pipe {
     shared: Arc<(Mutex<State>, Condvar)>,
     cuts: u64,
+    lapses: u64,
     is_answer: bool,
     delay: Duration,
 }
@@ -159,10 +169,9 @@ impl Pipe {
     fn await_flow(&self, bytes: &mut Vec<u8>) -> bool {
         let is_held = |flow| flow == Flow::Silent || (flow == Flow::NoAnswers && self.is_answer);
         let state = self.shared.0.lock().unwrap();
-        let state = self
-            .shared
-            .1
-            .wait_while(state, |it| it.cuts == self.cuts && is_held(it.flow));
+        let state = self.shared.1.wait_while(state, |it| {
+            it.cuts == self.cuts && (it.lapses != self.lapses || is_held(it.flow))
+        });
         let mut state = state.unwrap();
         if let Flow::Clipping(marker, len) = state.flow
             && !self.is_answer

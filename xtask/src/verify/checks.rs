@@ -233,8 +233,11 @@ fn clients() -> Result<Check> {
 
 /// Returns the tests that provoke one fault each, such as those of the fence.
 pub(super) fn postgres_cases() -> Result<Check> {
-    let commands =
-        ["fence::", "going_back::"].map(|filter| tests(DEBUG, "--test postgres", filter));
+    let commands = [
+        tests(DEBUG, "--lib", "state::tests::"),
+        tests(DEBUG, "--test postgres", "fence:: going_back::"),
+        tests(DEBUG, "--test postgres", "operations::"),
+    ];
     let commands: Vec<_> = commands.into_iter().collect::<Result<_>>()?;
     Ok(Check::new("postgres cases", Unit::Once, 0, commands))
 }

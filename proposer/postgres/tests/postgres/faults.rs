@@ -1,39 +1,26 @@
 //! Three processes and their server, under seeded faults, while clients send commands and read. `cargo xtask verify postgres` repeats it.
 //!
 //! A seed chooses the order of the faults, their victims and their lengths. The timing of the processes differs in each run.
+//!
+//! If `PREVIOUS_INSTANCE` names this test program of the previous release, one of the processes runs that.
 
 mod history;
 mod instance;
 mod machine;
+mod world;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::time::Duration;
 use std::{env, thread};
 
 use proposer::testing::{Random, for_each_seed};
-use proposer_testing::Flow;
-use rustix::process::Signal;
 
 use self::history::History;
 use self::machine::Machine;
-use crate::outages::set_standbys;
+use self::world::{ACCIDENTS, OPERATIONS, World};
 use crate::support::{Site, until};
 
 const COMMAND: &str = "cargo test --workspace --test postgres faults::";
 const CLIENTS: usize = 6;
-
-#[derive(Clone, Copy, Debug)]
-enum Fault {
-    Kill,
-    Close,
-    Freeze,
-    LostAnswers,
-    Silence,
-    Crash,
-    SynchronousStandby,
-    OutdatedStandby,
-}
 
 /// Stops the clients, also after a panic.
 struct Stop<'a>(&'a AtomicBool);
@@ -65,7 +52,11 @@ fn run(site: Site, seed: u64) {
         is_encrypted,
     });
     drop(crate::ledger::Ledger::new(setups[0].database_at(&site.url()).create()).unwrap());
-    let machines = &setups.map(|setup| Machine::new(&site, setup, is_polling));
+    let mut previous = env::var_os("PREVIOUS_INSTANCE").map(Into::into);
+    let mut faults = ACCIDENTS.to_vec();
+    // Release 0.2.13 does not withstand those.
+    faults.extend(OPERATIONS.iter().filter(|_| previous.is_none()));
+    let machines = &setups.map(|setup| Machine::new(&site, setup, is_polling, previous.take()));
     let (history, has_ended) = (&History::default(), &AtomicBool::new(false));
     let mut world = World {
         site,
@@ -78,29 +69,13 @@ fn run(site: Site, seed: u64) {
         for name in 0..CLIENTS {
             scope.spawn(move || history.run_client(name, machines, has_ended));
         }
-        let mut faults = {
-            use Fault::{
-                Close, Crash, Freeze, Kill, LostAnswers, OutdatedStandby, Silence,
-                SynchronousStandby,
-            };
-            vec![
-                Kill,
-                Close,
-                Freeze,
-                LostAnswers,
-                Silence,
-                Crash,
-                SynchronousStandby,
-                OutdatedStandby,
-            ]
-        };
+        world.check_recovery();
         while !faults.is_empty() {
             let fault = faults.swap_remove(world.random.below(faults.len()));
-            world.progress();
             eprintln!("seed {seed}: {fault:?}");
             world.inject(fault);
+            world.check_recovery();
         }
-        world.progress();
     });
     let states = machines
         .each_ref()
@@ -110,120 +85,4 @@ fn run(site: Site, seed: u64) {
         "the instances differ"
     );
     println!("seed {seed}: {}", history.check(&states[0]));
-}
-
-struct World<'a> {
-    site: Site,
-    machines: &'a [Machine; 3],
-    history: &'a History,
-    random: Random,
-}
-
-impl World<'_> {
-    /// Waits for some commands that begin after this call. Only a loss of writes may end an instance.
-    fn progress(&self) {
-        let goal = self.history.acknowledged() + CLIENTS + 20;
-        until("progress", || {
-            self.history.assert_sound();
-            for machine in self.machines {
-                if let Some(why) = machine.failure() {
-                    assert!(
-                        why.contains("gone back in time") && self.history.is_losing(),
-                        "{why}"
-                    );
-                    machine.restart();
-                }
-            }
-            (self.history.acknowledged() >= goal).then_some(())
-        });
-    }
-
-    /// Lets a fault last for less than the lease, or until the others have gone on.
-    fn linger(&mut self) {
-        if self.random.one_in(3) {
-            thread::sleep(Duration::from_millis(self.random.number() % 800));
-        } else {
-            self.progress();
-        }
-    }
-
-    fn inject(&mut self, fault: Fault) {
-        let leader = (0..3).max_by_key(|at| self.machines[*at].token()).unwrap();
-        let victim = &self.machines[(leader + usize::from(self.random.one_in(4))) % 3];
-        match fault {
-            Fault::Kill | Fault::Close => {
-                victim.stop(matches!(fault, Fault::Kill));
-                self.linger();
-                victim.restart();
-            }
-            Fault::Freeze => {
-                victim.signal(Signal::STOP);
-                self.linger();
-                victim.signal(Signal::CONT);
-            }
-            Fault::LostAnswers | Fault::Silence => {
-                let is_silent = matches!(fault, Fault::Silence);
-                victim.proxy.set(if is_silent {
-                    Flow::Silent
-                } else {
-                    Flow::NoAnswers
-                });
-                self.linger();
-                // Otherwise the old statements now arrive.
-                if !is_silent {
-                    victim.proxy.cut();
-                }
-                victim.proxy.set(Flow::Open);
-            }
-            Fault::Crash => {
-                self.site.server.crash();
-                self.site.server.resume();
-            }
-            Fault::SynchronousStandby => {
-                let standby = self.site.server.standby("next");
-                set_standbys(&self.site.server, "next");
-                let state = || {
-                    self.site.sql("select sync_state from pg_stat_replication where application_name = 'next'")
-                };
-                until("the standby", || (state() == "sync").then_some(()));
-                self.progress();
-                self.site.server.crash();
-                standby.run("pg_ctl", &["promote"]);
-                self.switch_to(standby);
-            }
-            Fault::OutdatedStandby => self.lose_writes(),
-        }
-    }
-
-    fn lose_writes(&mut self) {
-        let standby = self.site.server.standby("outdated");
-        standby.run("pg_ctl", &["promote"]);
-        let kept = standby.sql(&format!(
-            "select max(version) from {}.statehouse_log",
-            self.site.name
-        ));
-        self.progress();
-        self.history.begin_loss(kept.parse().unwrap());
-        self.site.server.crash();
-        let has_witnesses = self.random.one_in(2);
-        let witnesses = self.machines.iter().filter(|_| !has_witnesses);
-        witnesses.clone().for_each(|machine| machine.stop(true));
-        self.switch_to(standby);
-        witnesses.for_each(Machine::restart);
-        self.progress();
-        for machine in self.machines {
-            until("an instance of the new history", || {
-                self.progress();
-                machine.read()
-            });
-        }
-        self.history.end_loss();
-    }
-
-    fn switch_to(&mut self, server: proposer_testing::PostgresServer) {
-        for machine in self.machines {
-            machine.proxy.switch_to(server.port());
-        }
-        self.site.server = Arc::new(server);
-    }
 }

@@ -9,6 +9,7 @@ mod fence;
 mod going_back;
 mod ledger;
 mod logins;
+mod operations;
 mod outages;
 mod releases;
 mod service;

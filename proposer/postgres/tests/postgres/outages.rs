@@ -4,25 +4,18 @@ use std::thread;
 use std::time::Duration;
 
 use proposer::AbortReason::DatabaseUnavailable;
-use proposer_testing::{Flow, PostgresServer};
+use proposer_testing::Flow;
 use statehouse::prelude::*;
 
 use crate::ledger::{Ledger, Written, texts, try_write, write};
 use crate::service::get;
-use crate::support::{PATIENCE, await_lead, hasty, latest, site, until};
+use crate::support::{PATIENCE, STANDBYS, await_lead, hasty, latest, problems, site, until};
 
 const AWAITS_STANDBY: &str = "wait_event = 'SyncRep'";
 
 fn write_somewhere(stores: &[&Ledger], text: &str) {
     let is_written = |store: &&Ledger| matches!(try_write(store, text), Written::At(_));
     until("a write", || stores.iter().any(is_written).then_some(()));
-}
-
-pub(crate) fn set_standbys(server: &PostgresServer, names: &str) {
-    server.sql(&format!(
-        "alter system set synchronous_standby_names = '{names}'"
-    ));
-    server.sql("select pg_reload_conf()");
 }
 
 #[test]
@@ -114,7 +107,7 @@ fn a_commit_that_waits_for_a_standby_is_neither_shown_nor_multiplied() {
     options.lease /= 4;
     let database = site.database().options(options);
     let leader = Ledger::new(database.create()).unwrap();
-    set_standbys(&site.server, "absent");
+    site.set(STANDBYS, "absent");
     let mut written = Vec::new();
     // The setting takes a moment.
     let failed = until("a commit that waits", || match try_write(&leader, "a") {
@@ -136,7 +129,7 @@ fn a_commit_that_waits_for_a_standby_is_neither_shown_nor_multiplied() {
     assert_eq!(site.connections(AWAITS_STANDBY), 1);
     assert_eq!(texts(&follower.view()), written);
 
-    set_standbys(&site.server, "");
+    site.set(STANDBYS, "");
     write_somewhere(&[&leader, &follower], "b");
     written.extend(["a", "b"]);
     assert_eq!(latest(&follower), written);
@@ -150,7 +143,7 @@ fn a_commit_whose_wait_is_cancelled_is_not_acknowledged() {
         site.name
     ));
     let store = site.create();
-    set_standbys(&site.server, "absent");
+    site.set(STANDBYS, "absent");
     let waiting = format!(
         "from pg_stat_activity where usename = '{}' and {AWAITS_STANDBY}",
         site.name
@@ -173,7 +166,7 @@ fn a_commit_whose_wait_is_cancelled_is_not_acknowledged() {
             since = next_wait(&writer, &since);
             assert!(!since.is_empty(), "the write was acknowledged");
         }
-        set_standbys(&site.server, "");
+        site.set(STANDBYS, "");
     });
 }
 
@@ -183,13 +176,12 @@ fn a_leader_forgets_the_failure_of_a_read() {
     options.lease = PATIENCE;
     let (proxy, database) = site.proxied();
     let store = Ledger::new(database.options(options).create()).unwrap();
-    let problems = || store.cluster().unwrap().as_instances().unwrap().problems();
     proxy.set(Flow::Refused);
     proxy.cut();
-    assert!(store.view_latest().wait().is_err() && !problems().is_empty());
+    assert!(store.view_latest().wait().is_err() && !problems(&store).is_empty());
     proxy.set(Flow::Open);
     until("the end of the problem", || {
-        problems().is_empty().then_some(())
+        problems(&store).is_empty().then_some(())
     });
 }
 

@@ -105,7 +105,7 @@ fn a_command_that_a_lost_leader_has_not_read_goes_to_the_next_one() {
     // Without an ID, a command is repeated only if it certainly has not run.
     let call =
         runtime.spawn(async move { commands.send_without_id(&Append("a".to_owned())).await });
-    until("the letter", || {
+    until("the request", || {
         (site.number("select count(*) from statehouse_mail") == 1).then_some(())
     });
     site.sql("delete from statehouse_instance where id = (select leader from statehouse_head)");

@@ -12,7 +12,9 @@ use proposer_postgres::Database;
 use statehouse::raft::testing::TestCluster;
 
 use crate::ledger::{Ledger, Written, backup, texts, try_write, write};
-use crate::support::{Site, assert_refused, await_failure, await_lead, calm, latest, site, until};
+use crate::support::{
+    Site, assert_refused, await_failure, await_lead, calm, latest, problems, site, until,
+};
 
 const TABLES: &str =
     "select count(*) from pg_class where relnamespace = current_schema::regnamespace";
@@ -215,15 +217,19 @@ fn settings_that_lose_commits_are_refused() {
         until("a refusal", || {
             (!matches!(try_write(&store, "a"), Written::At(_))).then_some(())
         });
-        let problems = || store.cluster().unwrap().as_instances().unwrap().problems();
         until("the reason", || {
-            problems().iter().any(|it| it.contains(text)).then_some(())
+            problems(&store)
+                .iter()
+                .any(|it| it.contains(text))
+                .then_some(())
         });
         assert_refused(Ledger::new(site.database().open()), Settings, text);
         if setting == "fsync" {
             let mut options = calm();
             options.is_durable_without_fsync = true;
             Ledger::new(site.database().options(options).open()).unwrap();
+            let url = site.url() + "?durable_without_fsync=true";
+            Ledger::new(site.database_at(&url).open()).unwrap();
         }
         site.server.sql(&format!("alter system reset {setting}"));
         site.sql("select pg_reload_conf()");

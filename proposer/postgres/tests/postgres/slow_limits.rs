@@ -7,7 +7,7 @@ use crate::support::{PATIENCE, latest, site, until, until_within};
 
 #[test]
 #[ignore = "waits for a minute: cargo xtask verify postgres"]
-fn the_leader_removes_only_unread_letters_and_instances_that_are_gone() {
+fn the_leader_removes_only_unread_messages_and_instances_that_are_gone() {
     let site = site!();
     let (leader, follower) = (site.create(), site.open());
     write(&leader, "a");

@@ -16,6 +16,7 @@ use crate::ledger::{Ledger, texts};
 
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 pub(crate) const PASSWORD: &str = "open-sesame";
+pub(crate) const STANDBYS: &str = "synchronous_standby_names";
 const SETTINGS: &str = "max_connections = 200\nshared_buffers = 32MB";
 
 /// Returns a [`Site`] on the shared server, or on one of its own. Without a server, it ends the test as skipped.
@@ -88,6 +89,11 @@ impl Site {
         )
     }
 
+    pub(crate) fn url_of(&self, [first, second]: [u16; 2]) -> String {
+        self.url_at(first)
+            .replace("/postgres", &format!(",127.0.0.1:{second}/postgres"))
+    }
+
     pub(crate) fn url(&self) -> String {
         self.url_at(self.server.port())
     }
@@ -135,6 +141,22 @@ impl Site {
             "select count(*) from pg_stat_activity where usename = '{}' and {condition}",
             self.name
         ))
+    }
+
+    /// Changes a setting of the server, also for the open connections.
+    pub(crate) fn set(&self, setting: &str, value: &str) {
+        self.server
+            .sql(&format!("alter system set {setting} = '{value}'"));
+        self.server.sql("select pg_reload_conf()");
+    }
+
+    /// Starts a standby for which each commit waits.
+    pub(crate) fn synchronous_standby(&self) -> PostgresServer {
+        let standby = self.server.standby("next");
+        self.set(STANDBYS, "next");
+        let state = "select sync_state from pg_stat_replication where application_name = 'next'";
+        until("the standby", || (self.sql(state) == "sync").then_some(()));
+        standby
     }
 
     /// Runs statements in a transaction of another client, which stays open.
@@ -203,6 +225,10 @@ pub(crate) fn await_lead<S: statehouse::store::Schema>(
 #[track_caller]
 pub(crate) fn await_failure<S: statehouse::store::Schema>(store: &statehouse::Store<S>) -> String {
     until("a failure", || store.failure()).to_string()
+}
+
+pub(crate) fn problems(store: &Ledger) -> Vec<String> {
+    store.cluster().unwrap().as_instances().unwrap().problems()
 }
 
 /// Returns the texts after a linearizable read.

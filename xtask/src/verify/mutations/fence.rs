@@ -1,4 +1,4 @@
-//! The bugs in the fence of the log in `PostgreSQL` that its tests must detect. They have the form of those in [`bugs`](super::bugs).
+//! The bugs in the log in `PostgreSQL` that its tests must detect. They have the form of those in [`bugs`](super::bugs).
 
 use crate::verify::copy::Edit;
 
@@ -32,8 +32,44 @@ pub(super) const BUGS: &[Edit] = &[
     in_sql!("an instance that is ahead asks for no epoch", "+ 1, leader = 0" => "+ 1, leader = 0, written_by = pg_current_xact_id()::xid"),
     Edit {
         what: "a new leader does not read the end of the log",
-        file: "proposer/postgres/src/driver/elect.rs",
-        original: "let head = self.pull()?;",
-        replacement: "let head = if BUG { Head { term, is_in_place: true, ..*seen } } else { self.pull()? };",
+        file: "proposer/postgres/src/state/following.rs",
+        original: "Some(stamp) if stamp == cursor.stamp => {",
+        replacement: "Some(_) if BUG && round.victory.is_some() => Step::CaughtUp(round, head),\nSome(stamp) if stamp == cursor.stamp => {",
+    },
+    Edit {
+        what: "one server: a read-only server answers reads",
+        file: "proposer/postgres/src/tables/row.rs",
+        original: "if row.try_get(\"is_read_only\")? {",
+        replacement: "if !BUG && row.try_get(\"is_read_only\")? {",
+    },
+    Edit {
+        what: "one server: the server that was left is tried first",
+        file: "proposer/postgres/src/connection/dialer.rs",
+        original: "last + usize::from(choice.is_left)",
+        replacement: "last + usize::from(choice.is_left && !BUG)",
+    },
+    Edit {
+        what: "progress: a leader with a blocked callback counts as able",
+        file: "proposer/postgres/src/state/health.rs",
+        original: "&& self.blockage(now).is_none()",
+        replacement: "&& (BUG || self.blockage(now).is_none())",
+    },
+    Edit {
+        what: "progress: an attempt leaves no time for another",
+        file: "proposer/postgres/src/options.rs",
+        original: "self.timeout / 3",
+        replacement: "self.timeout / if BUG { 1 } else { 3 }",
+    },
+    Edit {
+        what: "truth: a read ends a problem with writes",
+        file: "proposer/postgres/src/state/health.rs",
+        original: "self.election.take_if(|_| has_working_leader);",
+        replacement: "self.append.take_if(|_| BUG);\nself.election.take_if(|_| has_working_leader || BUG);",
+    },
+    Edit {
+        what: "no false alarm: a former leader reads on within an entry",
+        file: "proposer/postgres/src/state/leading.rs",
+        original: "Following::after(self.anchor(),",
+        replacement: "Following::after(if BUG { self.cursor() } else { self.anchor() },",
     },
 ];

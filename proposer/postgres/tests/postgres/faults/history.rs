@@ -10,8 +10,9 @@ use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
-use super::instance::{Reply, Request};
+use super::instance::{LARGE, Reply, Request};
 use super::machine::Machine;
+use crate::support::until;
 
 #[derive(Default)]
 pub(super) struct History(Mutex<Seen>);
@@ -75,7 +76,9 @@ impl History {
             return;
         };
         for count in 0.. {
-            let (text, before) = (format!("{name}-{count}"), self.seen().floor);
+            let mut text = format!("{name}-{count}");
+            text.extend((name == 0 && count % 16 == 2).then_some(LARGE));
+            let before = self.seen().floor;
             let reply = loop {
                 let reply = machine.ask(&Request::Append(text.clone()));
                 if reply.is_none() || count % 4 == 3 {
@@ -93,6 +96,17 @@ impl History {
                 self.seen().add_read(before, version);
             }
         }
+    }
+
+    /// Sends a command through one instance until it succeeds.
+    pub(super) fn send_through(&self, machine: &Machine) {
+        let text = format!("through-{}", self.acknowledged());
+        let before = self.seen().floor;
+        let reply = until("a command through each instance", || {
+            assert_eq!(machine.failure(), None);
+            machine.ask(&Request::Append(text.clone()))
+        });
+        self.seen().add_line(before, text, &reply);
     }
 
     /// Checks the last state, and returns a summary.

@@ -2,6 +2,7 @@
 
 use std::future::ready;
 use std::io;
+use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
 use proposer::{CompactionLimit, Key};
@@ -10,11 +11,13 @@ use serde::{Deserialize, Serialize};
 use statehouse::prelude::*;
 use statehouse::service::{CommandOptions, while_leading};
 
-use crate::ledger::{Ledger, Tables, add_line, texts};
-use crate::support::{hasty, until};
+use crate::ledger::{Ledger, Line, Tables, add_line, texts};
+use crate::support::{hasty, problems, until};
 
 /// The environment variable with the [`Setup`].
 pub(super) const SETUP: &str = "INSTANCE_SETUP";
+/// A line that ends with this also pads the first line with spaces, so that its transaction takes two rows. The next one removes them.
+pub(super) const LARGE: char = 'L';
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Setup {
@@ -40,6 +43,9 @@ pub(super) enum Request {
     Append(String),
     Read,
     Lines,
+    Problems,
+    /// Begins or ends blocking the filter of a watch.
+    Block(bool),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -51,6 +57,7 @@ pub(super) enum Reply {
     },
     Version(u64),
     Lines(Vec<String>),
+    Problems(Vec<String>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -62,6 +69,7 @@ pub(super) enum Report {
 }
 
 static STORE: std::sync::OnceLock<Ledger> = std::sync::OnceLock::new();
+static IS_BLOCKED: (Mutex<bool>, Condvar) = (Mutex::new(false), Condvar::new());
 
 /// Appends a line, and returns its number with the leader's fencing token.
 #[derive(Serialize, Deserialize)]
@@ -75,7 +83,16 @@ impl TypedCommand for Fenced {
     fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<(u64, u64), ExecuteError<String>> {
         // The lease may lapse at any time. Zero stands for that.
         let token = STORE.wait().leading_term().unwrap_or_default();
-        Ok((add_line(tx, &self.0)?, token.get()))
+        let number = add_line(tx, &self.0)?;
+        let is_large = self.0.ends_with(LARGE);
+        if is_large != tx.get::<Line>(&0).unwrap().text.ends_with(' ') {
+            tx.modify::<Line>(&0, |line| {
+                line.text
+                    .truncate(line.text.find(' ').unwrap_or(line.text.len()));
+                line.text += &" ".repeat(if is_large { 1_100_000 } else { 0 });
+            })?;
+        }
+        Ok((number, token.get()))
     }
 }
 
@@ -95,6 +112,12 @@ pub(super) fn run(setup: &Setup) {
         Ok(store) => STORE.get_or_init(|| store),
         Err(error) => return report(&Report::Failed(error.to_string())),
     };
+    let _watch = store.watch(Watch::everything().filter(|_| {
+        *IS_BLOCKED
+            .1
+            .wait_while(IS_BLOCKED.0.lock().unwrap(), |it| *it)
+            .unwrap()
+    }));
     // Short, so that clients also repeat commands on other instances.
     let mut options = CommandOptions::default();
     options.timeout = Duration::from_secs(2);
@@ -111,35 +134,47 @@ pub(super) fn run(setup: &Setup) {
             .inspect(|reason| report(&Report::Failed(reason.to_string())));
     });
     for line in io::stdin().lines().map_while(Result::ok) {
-        let ((number, request), commands) =
-            (serde_json::from_str(&line).unwrap(), commands.clone());
-        runtime.spawn(async move {
-            let reply = match request {
-                Request::Append(text) => commands
-                    .send(&text.parse().unwrap(), &Fenced(text.clone()))
-                    .await
-                    .ok()
-                    .map(|done| {
-                        let (number, token) = done.value;
-                        Reply::Appended {
-                            number,
-                            token,
-                            version: done.version.get(),
-                        }
-                    }),
-                Request::Read => store
-                    .view_latest()
-                    .await
-                    .ok()
-                    .map(|view| Reply::Version(view.version().get())),
-                Request::Lines => store
-                    .view_latest()
-                    .await
-                    .ok()
-                    .map(|view| Reply::Lines(texts(&view))),
-            };
-            report(&Report::Reply(number, reply));
-        });
+        let (number, request) = serde_json::from_str(&line).unwrap();
+        // A blocked store may hold up the threads of the runtime.
+        match request {
+            Request::Block(is_blocked) => {
+                *IS_BLOCKED.0.lock().unwrap() = is_blocked;
+                IS_BLOCKED.1.notify_all();
+                report(&Report::Reply(number, None));
+            }
+            Request::Problems => report(&Report::Reply(
+                number,
+                Some(Reply::Problems(problems(store))),
+            )),
+            request => {
+                let commands = commands.clone();
+                runtime.spawn(async move {
+                    let reply = answer(store, &commands, request).await;
+                    report(&Report::Reply(number, reply));
+                });
+            }
+        }
     }
     store.close();
+}
+
+async fn answer(store: &Ledger, commands: &Commands<Fenced>, request: Request) -> Option<Reply> {
+    if let Request::Append(text) = request {
+        let done = commands
+            .send(&text.parse().unwrap(), &Fenced(text.clone()))
+            .await
+            .ok()?;
+        let (number, token) = done.value;
+        let version = done.version.get();
+        return Some(Reply::Appended {
+            number,
+            token,
+            version,
+        });
+    }
+    let view = store.view_latest().await.ok()?;
+    Some(match request {
+        Request::Lines => Reply::Lines(texts(&view)),
+        _ => Reply::Version(view.version().get()),
+    })
 }

@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 use std::{env, thread};
 
-use proposer_testing::Proxy;
+use proposer_testing::{Flow, Proxy};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::instance::{Reply, Report, Request, SETUP, Setup};
@@ -19,6 +20,10 @@ const CLIENT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 pub(super) struct Machine {
     pub(super) proxy: Proxy,
+    /// The second host of its URL, which refuses connections unless a fault opens it.
+    pub(super) spare: Proxy,
+    /// The test program of the previous release, if it runs that.
+    pub(super) previous: Option<PathBuf>,
     setup: String,
     process: Mutex<Option<(Child, Arc<Mutex<Heard>>)>>,
 }
@@ -33,11 +38,23 @@ struct Heard {
 }
 
 impl Machine {
-    pub(super) fn new(site: &Site, mut setup: Setup, is_polling: bool) -> Self {
+    pub(super) fn new(
+        site: &Site,
+        mut setup: Setup,
+        is_polling: bool,
+        previous: Option<PathBuf>,
+    ) -> Self {
         let (proxy, _) = site.proxied();
-        setup.url = format!("{}?pgbouncer={is_polling}", site.url_at(proxy.port()));
+        let (spare, _) = site.proxied();
+        spare.set(Flow::Refused);
+        setup.url = format!(
+            "{}?pgbouncer={is_polling}",
+            site.url_of([proxy.port(), spare.port()])
+        );
         let machine = Self {
             proxy,
+            spare,
+            previous,
             setup: serde_json::to_string(&setup).unwrap(),
             process: Mutex::default(),
         };
@@ -47,7 +64,11 @@ impl Machine {
 
     pub(super) fn restart(&self) {
         self.stop(true);
-        let mut command = Command::new(env::current_exe().unwrap());
+        let mut command = Command::new(
+            self.previous
+                .clone()
+                .unwrap_or_else(|| env::current_exe().unwrap()),
+        );
         command
             .args(["--exact", TEST, "--nocapture"])
             .env(SETUP, &self.setup);
@@ -143,7 +164,14 @@ impl Machine {
 
     pub(super) fn lines(&self) -> Option<Vec<String>> {
         match self.ask(&Request::Lines)? {
-            Reply::Lines(lines) => Some(lines),
+            Reply::Lines(lines) => Some(lines.iter().map(|it| it.trim_end().to_owned()).collect()),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub(super) fn problems(&self) -> Option<String> {
+        match self.ask(&Request::Problems)? {
+            Reply::Problems(problems) => Some(problems.join("; ")),
             other => panic!("{other:?}"),
         }
     }

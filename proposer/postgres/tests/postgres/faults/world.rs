@@ -1,0 +1,268 @@
+//! The faults, and the rules for what follows them: one server, progress, truth, and no false alarm.
+
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use proposer::testing::Random;
+use proposer_testing::{Flow, PostgresServer};
+use rustix::process::Signal;
+
+use super::CLIENTS;
+use super::history::History;
+use super::instance::Request;
+use super::machine::Machine;
+use crate::support::{STANDBYS, Site, until};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Fault {
+    Kill,
+    Close,
+    Freeze,
+    LostAnswers,
+    Silence,
+    Crash,
+    SynchronousStandby,
+    OutdatedStandby,
+    CutOver,
+    MissingStandby,
+    ConnectionLimit,
+    NoNotifications,
+    ForgottenConnections,
+    BlockedCallback,
+}
+
+pub(super) const ACCIDENTS: [Fault; 8] = [
+    Fault::Kill,
+    Fault::Close,
+    Fault::Freeze,
+    Fault::LostAnswers,
+    Fault::Silence,
+    Fault::Crash,
+    Fault::SynchronousStandby,
+    Fault::OutdatedStandby,
+];
+
+/// The faults in which only a part of an instance or of the server stops working.
+pub(super) const OPERATIONS: [Fault; 6] = [
+    Fault::CutOver,
+    Fault::MissingStandby,
+    Fault::ConnectionLimit,
+    Fault::NoNotifications,
+    Fault::ForgottenConnections,
+    Fault::BlockedCallback,
+];
+
+pub(super) struct World<'a> {
+    pub(super) site: Site,
+    pub(super) machines: &'a [Machine; 3],
+    pub(super) history: &'a History,
+    pub(super) random: Random,
+}
+
+impl World<'_> {
+    /// Waits for some commands that begin after this call. Only a loss of writes may end an instance.
+    fn progress(&self) {
+        let goal = self.history.acknowledged() + CLIENTS + 20;
+        until("progress", || {
+            self.history.assert_sound();
+            for machine in self.machines {
+                if let Some(why) = machine.failure() {
+                    assert!(
+                        why.contains("gone back in time") && self.history.is_losing(),
+                        "{why}"
+                    );
+                    machine.restart();
+                }
+            }
+            (self.history.acknowledged() >= goal).then_some(())
+        });
+    }
+
+    /// Each instance takes commands again, and then shows no problem.
+    pub(super) fn check_recovery(&self) {
+        self.progress();
+        for machine in self.machines {
+            self.history.send_through(machine);
+            if machine.previous.is_none() {
+                until("the end of all problems", || {
+                    machine.problems().filter(String::is_empty)
+                });
+            }
+        }
+    }
+
+    /// Lets a fault last for less than the lease, or until the others have gone on.
+    fn linger(&mut self) {
+        if self.random.one_in(3) {
+            thread::sleep(Duration::from_millis(self.random.number() % 800));
+        } else {
+            self.progress();
+        }
+    }
+
+    pub(super) fn inject(&mut self, fault: Fault) {
+        let leader = (0..3).max_by_key(|at| self.machines[*at].token()).unwrap();
+        let victim = &self.machines[(leader + usize::from(self.random.one_in(4))) % 3];
+        match fault {
+            Fault::Kill | Fault::Close => {
+                victim.stop(matches!(fault, Fault::Kill));
+                self.linger();
+                victim.restart();
+            }
+            Fault::Freeze => {
+                victim.signal(Signal::STOP);
+                self.linger();
+                victim.signal(Signal::CONT);
+            }
+            Fault::LostAnswers | Fault::Silence => {
+                let is_silent = matches!(fault, Fault::Silence);
+                victim.proxy.set(if is_silent {
+                    Flow::Silent
+                } else {
+                    Flow::NoAnswers
+                });
+                self.linger();
+                // Otherwise the old statements now arrive.
+                if !is_silent {
+                    victim.proxy.cut();
+                }
+                victim.proxy.set(Flow::Open);
+            }
+            Fault::Crash => {
+                self.site.server.crash();
+                self.site.server.resume();
+            }
+            Fault::SynchronousStandby => {
+                let standby = self.site.synchronous_standby();
+                self.progress();
+                self.site.server.crash();
+                standby.run("pg_ctl", &["promote"]);
+                self.switch_to(standby);
+            }
+            Fault::OutdatedStandby => self.lose_writes(),
+            Fault::CutOver => self.cut_over(),
+            Fault::MissingStandby => self.lose_standby(),
+            Fault::ConnectionLimit => self.limit_connections(),
+            // The statement fails as it does with a full queue, which would take 8 GB.
+            Fault::NoNotifications => {
+                self.site
+                    .sql("revoke execute on function pg_notify from public");
+                self.check_recovery();
+                self.site
+                    .sql("grant execute on function pg_notify to public");
+            }
+            Fault::ForgottenConnections => {
+                self.machines.iter().for_each(|it| it.proxy.forget());
+                self.check_recovery();
+                self.machines.iter().for_each(|it| it.proxy.cut());
+            }
+            Fault::BlockedCallback => {
+                victim.ask(&Request::Block(true));
+                await_problem(victim, "a callback blocks");
+                self.progress();
+                victim.ask(&Request::Block(false));
+            }
+        }
+    }
+
+    /// The primary becomes read-only, and its standby, which is the second host of the URL, takes over.
+    fn cut_over(&mut self) {
+        let standby = self.site.server.standby("successor");
+        self.site.set("default_transaction_read_only", "on");
+        for machine in self.machines {
+            await_problem(machine, "does not allow writes");
+            assert_eq!(machine.read(), None, "a read on a read-only server");
+        }
+        let end = self.site.sql("select pg_current_wal_flush_lsn()");
+        let has_all = format!("select pg_last_wal_replay_lsn() >= '{end}'");
+        until("the standby", || {
+            (standby.sql(&has_all) == "t").then_some(())
+        });
+        standby.run("pg_ctl", &["promote"]);
+        for machine in self.machines {
+            machine.spare.switch_to(standby.port());
+            machine.spare.set(Flow::Open);
+        }
+        self.check_recovery();
+        until("the end of all connections to the former server", || {
+            (self.site.connections("true") == 0).then_some(())
+        });
+        self.machines
+            .iter()
+            .for_each(|it| it.spare.set(Flow::Refused));
+        self.switch_to(standby);
+    }
+
+    fn lose_standby(&self) {
+        self.site.set(STANDBYS, "gone");
+        for machine in self.machines {
+            await_problem(machine, "commits no write");
+        }
+        for machine in self.machines {
+            until("a read", || machine.read());
+            assert_ne!(
+                until("the problems", || machine.problems()),
+                "",
+                "a read has ended the problem"
+            );
+        }
+        self.site.set(STANDBYS, "");
+    }
+
+    /// At least one instance gets no connection.
+    fn limit_connections(&self) {
+        let role = &self.site.name;
+        self.site
+            .sql(&format!("alter role {role} connection limit 2"));
+        self.site.sql(&format!(
+            "select pg_terminate_backend(pid) from pg_stat_activity where usename = '{role}'"
+        ));
+        let mut problems = self.machines.iter().cycle().map(Machine::problems);
+        until("the cause", || {
+            problems
+                .next()?
+                .filter(|it| it.contains("too many connections"))
+        });
+        self.site
+            .sql(&format!("alter role {role} connection limit -1"));
+    }
+
+    fn lose_writes(&mut self) {
+        let standby = self.site.server.standby("outdated");
+        standby.run("pg_ctl", &["promote"]);
+        let kept = standby.sql(&format!(
+            "select max(version) from {}.statehouse_log",
+            self.site.name
+        ));
+        self.progress();
+        self.history.begin_loss(kept.parse().unwrap());
+        self.site.server.crash();
+        let has_witnesses = self.random.one_in(2);
+        let witnesses = self.machines.iter().filter(|_| !has_witnesses);
+        witnesses.clone().for_each(|machine| machine.stop(true));
+        self.switch_to(standby);
+        witnesses.for_each(Machine::restart);
+        self.progress();
+        for machine in self.machines {
+            until("an instance of the new history", || {
+                self.progress();
+                machine.read()
+            });
+        }
+        self.history.end_loss();
+    }
+
+    fn switch_to(&mut self, server: PostgresServer) {
+        for machine in self.machines {
+            machine.proxy.switch_to(server.port());
+            machine.spare.cut();
+        }
+        self.site.server = Arc::new(server);
+    }
+}
+
+#[track_caller]
+fn await_problem(machine: &Machine, cause: &str) {
+    until(cause, || machine.problems().filter(|it| it.contains(cause)));
+}

@@ -1,0 +1,288 @@
+//! An administrator's ordinary work, and faults that stop only a part of an instance. The service is idle when they begin.
+
+use std::sync::{Arc, Mutex, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use proposer_postgres::Database;
+use proposer_testing::Flow;
+use serde::{Deserialize, Serialize};
+use statehouse::prelude::*;
+use statehouse::service::CommandOptions;
+use tokio::runtime::Runtime;
+
+use crate::ledger::{Append, Ledger, Tables, Written, add_line, texts, try_write, write};
+use crate::service::get;
+use crate::support::{
+    PASSWORD, PATIENCE, STANDBYS, await_lead, calm, hasty, latest, problems, site, until,
+};
+
+/// A leader and a follower that take commands.
+struct Pair {
+    commands: [Commands<Append>; 2],
+    runtime: Runtime,
+    stores: [Ledger; 2],
+}
+
+impl Pair {
+    fn new(database: &Database) -> Self {
+        let stores = [database.create(), database.open()].map(|log| Ledger::new(log).unwrap());
+        let runtime = Runtime::new().unwrap();
+        let commands = runtime.block_on(async { stores.each_ref().map(Commands::new) });
+        let pair = Self {
+            commands,
+            runtime,
+            stores,
+        };
+        pair.await_commands("first");
+        pair
+    }
+
+    fn send(&self, through: usize, id: &str) -> bool {
+        let id = format!("{id}-{through}");
+        let sent = self
+            .runtime
+            .block_on(self.commands[through].send(&id.parse().unwrap(), &Append(id.clone())));
+        sent.is_ok()
+    }
+
+    /// Waits until each instance takes a command, has both, and shows no problem.
+    #[track_caller]
+    fn await_commands(&self, id: &str) {
+        for through in 0..2 {
+            until("a command", || self.send(through, id).then_some(()));
+        }
+        for store in &self.stores {
+            assert!(latest(store).ends_with(&[format!("{id}-0"), format!("{id}-1")]));
+            until("the end of all problems", || {
+                problems(store).is_empty().then_some(())
+            });
+        }
+    }
+}
+
+#[track_caller]
+fn await_problem(store: &Ledger, cause: &str) {
+    until(cause, || {
+        problems(store)
+            .iter()
+            .any(|it| it.contains(cause))
+            .then_some(())
+    });
+}
+
+#[test]
+fn all_instances_leave_a_primary_that_has_become_read_only() {
+    let site = site!(own_server);
+    let standby = site.synchronous_standby();
+    let url = site.url_of([site.server.port(), standby.port()]);
+    let pair = Pair::new(&site.database_at(&url).options(hasty()));
+    site.set("default_transaction_read_only", "on");
+    for store in &pair.stores {
+        await_problem(store, "does not allow writes");
+        assert!(store.view_latest().wait().is_err());
+    }
+    standby.run("pg_ctl", &["promote"]);
+    pair.await_commands("second");
+    until("the end of all connections", || {
+        (site.connections("true") == 0).then_some(())
+    });
+}
+
+/// The pooler keeps the connections of its clients, and then leads them to a standby.
+#[test]
+fn all_instances_follow_a_switchover_behind_a_paused_pooler() {
+    let site = site!(own_server);
+    let Some(pooler) = site.server.pooler(&site.name, PASSWORD) else {
+        return;
+    };
+    let standby = site.synchronous_standby();
+    let url = site.url_of([pooler.port, standby.port()]) + "?pgbouncer=true";
+    let pair = Pair::new(&site.database_at(&url).options(hasty()));
+    let console = site.url_at(pooler.port).replace("/postgres", "/pgbouncer");
+    site.server
+        .run("psql", &["-Xq", &console, "--command=PAUSE"]);
+    site.server.crash();
+    site.server.write("standby.signal", "");
+    site.server.resume();
+    standby.run("pg_ctl", &["promote"]);
+    site.server
+        .run("psql", &["-Xq", &console, "--command=RESUME"]);
+    pair.await_commands("second");
+}
+
+#[test]
+fn all_instances_leave_an_old_primary_that_answers_but_cannot_commit() {
+    let site = site!(own_server);
+    let standby = site.synchronous_standby();
+    let url = site.url_of([site.server.port(), standby.port()]);
+    let pair = Pair::new(&site.database_at(&url).options(hasty()));
+    standby.run("pg_ctl", &["promote"]);
+    pair.await_commands("second");
+}
+
+#[test]
+fn only_a_write_ends_a_problem_with_writes() {
+    let site = site!(own_server);
+    let pair = Pair::new(&site.database().options(hasty()));
+    let assert_metric = |store, count| {
+        let metrics = get(store, "/metrics").1;
+        assert!(
+            metrics.contains(&format!("store_instance_problems {count}\n")),
+            "{metrics}"
+        );
+    };
+    assert_metric(&pair.stores[0], 0);
+    // It fails as with a full disk.
+    site.sql("alter table statehouse_log add constraint full_disk check (false) not valid");
+    assert!(!pair.send(1, "refused"));
+    for store in &pair.stores {
+        await_problem(store, "full_disk");
+        for _ in 0..20 {
+            latest(store);
+            assert_metric(store, 1);
+        }
+        assert_eq!(get(store, "/readyz").0, 200);
+    }
+    site.sql("alter table statehouse_log drop constraint full_disk");
+    // No client has to write for that.
+    for store in &pair.stores {
+        until("the end of the problem", || {
+            problems(store).is_empty().then_some(())
+        });
+    }
+    site.set(STANDBYS, "gone");
+    until("a stall", || {
+        (!pair.send(1, &format!("stalled{}", latest(&pair.stores[1]).len()))).then_some(())
+    });
+    for store in &pair.stores {
+        await_problem(store, "synchronous standby");
+    }
+}
+
+#[test]
+fn the_first_write_after_a_gateway_has_forgotten_the_connections_succeeds() {
+    let site = site!();
+    let (proxy, database) = site.proxied();
+    let mut options = calm();
+    options.timeout = Duration::from_secs(15);
+    let store = Ledger::new(database.options(options).create()).unwrap();
+    write(&store, "a");
+    proxy.forget();
+    write(&store, "b");
+    assert_eq!(latest(&store), ["a", "b"]);
+}
+
+#[test]
+fn a_leader_whose_callback_is_blocked_says_so_and_is_replaced() {
+    let site = site!();
+    let pair = Pair::new(&site.database().options(hasty()));
+    let leader = until("a leader", || {
+        pair.stores
+            .iter()
+            .position(|it| it.leading_term().is_some())
+    });
+    let (release, released) = mpsc::channel::<()>();
+    let released = Mutex::new(released);
+    let _watch = pair.stores[leader]
+        .watch(Watch::everything().filter(move |_| released.lock().unwrap().recv().is_ok()));
+    thread::scope(|scope| {
+        let _release = release;
+        scope.spawn(|| pair.send(1 - leader, "blocked"));
+        await_problem(&pair.stores[leader], "a callback blocks");
+        await_lead(&pair.stores[1 - leader]);
+    });
+    until("the command", || {
+        pair.send(1 - leader, "blocked").then_some(())
+    });
+    pair.await_commands("second");
+}
+
+/// Regression: the leader read on from the middle of the entry, and reported damage.
+#[test]
+fn a_write_that_fails_between_two_rows_is_no_damage() {
+    let site = site!();
+    let store = Ledger::new(site.database().options(hasty()).create()).unwrap();
+    write(&store, "a");
+    site.sql("alter table statehouse_log add constraint full_disk check (part = 0)");
+    let large = "x".repeat(1_200_000);
+    assert!(!matches!(try_write(&store, &large), Written::At(_)));
+    site.sql("alter table statehouse_log drop constraint full_disk");
+    until("a write", || {
+        assert_eq!(store.failure(), None);
+        matches!(try_write(&store, "b"), Written::At(_)).then_some(())
+    });
+    assert_eq!(latest(&site.open()), ["a", "b"]);
+}
+
+/// Regression: each watch began its timeout only after the one before it had ended.
+#[test]
+fn watches_that_resume_during_an_outage_share_one_timeout() {
+    let site = site!();
+    let log = Arc::new(site.database().create());
+    let leader = Ledger::new(Arc::clone(&log)).unwrap();
+    write(&leader, "a");
+    let position = leader.view().position();
+    write(&leader, "b");
+    log.compact_now().unwrap();
+    let (proxy, database) = site.proxied();
+    let follower = Ledger::new(database.options(hasty()).open()).unwrap();
+    proxy.set(Flow::Silent);
+    let began = Instant::now();
+    thread::scope(|scope| {
+        for _ in 0..16 {
+            scope.spawn(|| {
+                follower
+                    .follow(Watch::everything())
+                    .after(position)
+                    .recv()
+                    .unwrap()
+            });
+        }
+    });
+    assert!(
+        began.elapsed() < PATIENCE,
+        "they have waited one after the other"
+    );
+    assert_eq!(texts(&follower.view()), ["a", "b"]);
+}
+
+/// Appends a line, and has a reply near the limit.
+#[derive(Serialize, Deserialize)]
+struct Fetch;
+
+impl TypedCommand for Fetch {
+    type Schema = Tables;
+    type Reply = String;
+    type Error = String;
+
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, ExecuteError<String>> {
+        add_line(tx, "fetched")?;
+        Ok("x".repeat(60_000))
+    }
+}
+
+/// Regression: the leader dropped the replies beyond 32 MiB.
+#[test]
+fn each_forwarded_command_that_has_run_gets_its_reply() {
+    let site = site!();
+    let stores = [site.create(), site.open()];
+    let mut options = CommandOptions::default();
+    options.timeout = PATIENCE;
+    Runtime::new().unwrap().block_on(async {
+        let [_leader, follower] = stores
+            .each_ref()
+            .map(|it| Commands::<Fetch>::with_options(it, options.clone()));
+        let calls: Vec<_> = (0..1_500)
+            .map(|_| follower.clone())
+            .map(|it| {
+                tokio::spawn(
+                    async move { it.send_without_id(&Fetch).await.map(|it| it.value.len()) },
+                )
+            })
+            .collect();
+        for call in calls {
+            assert_eq!(call.await.unwrap().unwrap(), 60_000);
+        }
+    });
+}

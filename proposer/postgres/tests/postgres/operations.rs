@@ -168,6 +168,8 @@ fn the_first_write_after_a_gateway_has_forgotten_the_connections_succeeds() {
     options.timeout = Duration::from_secs(15);
     let store = Ledger::new(database.options(options).create()).unwrap();
     write(&store, "a");
+    let has_logged_in = || site.connections("query like '%statehouse_mail%'") > 0;
+    until("the last login", || has_logged_in().then_some(()));
     proxy.forget();
     write(&store, "b");
     assert_eq!(latest(&store), ["a", "b"]);
@@ -200,19 +202,28 @@ fn a_leader_whose_callback_is_blocked_says_so_and_is_replaced() {
 
 /// Regression: the leader read on from the middle of the entry, and reported damage.
 #[test]
-fn a_write_that_fails_between_two_rows_is_no_damage() {
-    let site = site!();
+fn a_large_write_whose_last_row_commits_late_is_no_damage() {
+    let site = site!(own_server);
+    site.sql(&format!(
+        "alter role {} set synchronous_commit = local",
+        site.name
+    ));
     let store = Ledger::new(site.database().options(hasty()).create()).unwrap();
-    write(&store, "a");
-    site.sql("alter table statehouse_log add constraint full_disk check (part = 0)");
+    site.sql(
+        "create function wait() returns trigger language plpgsql as 'begin set local synchronous_commit = on; return new; end';
+        create trigger wait before insert on statehouse_log for each row when (new.part = 1) execute function wait()",
+    );
+    site.set(STANDBYS, "gone");
     let large = "x".repeat(1_200_000);
-    assert!(!matches!(try_write(&store, &large), Written::At(_)));
-    site.sql("alter table statehouse_log drop constraint full_disk");
+    until("a stall", || {
+        (try_write(&store, &large) == Written::Unknown).then_some(())
+    });
+    site.set(STANDBYS, "");
     until("a write", || {
         assert_eq!(store.failure(), None);
-        matches!(try_write(&store, "b"), Written::At(_)).then_some(())
+        matches!(try_write(&store, "last"), Written::At(_)).then_some(())
     });
-    assert_eq!(latest(&site.open()), ["a", "b"]);
+    assert!(latest(&site.open()).ends_with(&[large, "last".to_owned()]));
 }
 
 /// Regression: each watch began its timeout only after the one before it had ended.

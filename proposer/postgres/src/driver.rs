@@ -139,9 +139,10 @@ impl Driver<'_> {
         self.replica.follow(None);
         self.wait_for(shared.send_heartbeat(&self.session))?;
         shared.decide(|state, _, _| state.end_start());
-        control.begin();
         // A lost election is repeated later, like any other.
         let result = self.run_until_idle();
+        // Only now, because the notifications of a busy leader would never let this instance become idle.
+        control.begin();
         self.outwait(result).map(drop)
     }
 
@@ -276,7 +277,10 @@ impl Driver<'_> {
                 ));
             }
         }
-        self.compactor.continue_from(self.checkpoint()?);
+        let checkpoint = self.checkpoint()?;
+        self.shared
+            .decide(|state, _, _| state.continue_from(checkpoint.cursor));
+        self.compactor.continue_from(checkpoint);
         Ok(())
     }
 

@@ -24,7 +24,7 @@ pub struct PostgresOptions {
     /// too short only causes elections. From 100 ms to an hour. Default: 5 s.
     pub lease: Duration,
     /// How long a login, a statement, a linearizable read or a forwarded command may take. A write waits this long for a server that is
-    /// away. A statement carries up to 5 MiB. After a third of this time, the instance repeats it on a new connection. From 100 ms to an
+    /// away. A statement carries up to 5 MiB. After a third of this time, a silent connection is replaced. From 100 ms to an
     /// hour. Default: 10 s.
     pub timeout: Duration,
     /// Maximum encoded size of a payload in bytes. Default: 1 572 864, maximum: 1023 MiB. A restore may always have that maximum.

@@ -262,7 +262,7 @@ impl State {
     }
 }
 
-/// # The calls of the control thread
+/// # Heartbeats, mail and deadlines
 impl State {
     /// Returns the content of a heartbeat. The driver sends one, too, before it stands for election.
     pub(crate) fn heartbeat(&mut self, now: Instant) -> Heartbeat {

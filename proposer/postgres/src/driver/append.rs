@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::StreamExt as _;
+use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesOrdered;
 use proposer::erased::Proposal;
 use tokio::time::timeout_at;
 
-use crate::connection::{Answer, Connection, Session, Statement};
+use crate::connection::{Answer, Connection, Session, Statement, statement};
 use crate::error::{Error, Result};
+use crate::options::POLL;
 use crate::shared::{Shared, lock};
 use crate::state::Appended;
 use crate::tables::entry;
@@ -27,6 +29,10 @@ pub(super) struct Appender {
     connection: Option<Arc<Connection>>,
     /// The number of those answers, including one that has just arrived.
     sent: usize,
+    /// After a quiet time, a gateway may have forgotten the connection. The answer to this statement, which goes just ahead of the first
+    /// row, tells that from a slow commit.
+    probe: Option<Answer>,
+    last_commit: Option<Instant>,
 }
 
 impl Appender {
@@ -79,9 +85,11 @@ impl Appender {
                 }
             }
         };
+        self.probe = None;
         if matches!(result, Appended::Committed) {
             let (_, made) = self.statements.pop_front().expect("an answer has a row");
             lock(&shared.log_stats).record_flush(made.elapsed());
+            self.last_commit = Some(Instant::now());
         } else {
             self.answers = FuturesOrdered::new();
         }
@@ -98,7 +106,7 @@ impl Appender {
         }
     }
 
-    /// Returns `None` if the driver is woken first.
+    /// Returns `None` if the probe is answered first, or the driver is woken.
     async fn exchange(
         &mut self,
         shared: &Shared,
@@ -117,11 +125,13 @@ impl Appender {
                     .unwrap_or_else(|| Error::timeout(options.timeout))
             };
             let connected = timeout_at(deadline.into(), session.connect()).await;
-            self.connection = Some(connected.map_err(|_| late())??);
+            let connection = self.connection.insert(connected.map_err(|_| late())??);
+            if connection.opened < since && self.last_commit.is_none_or(|it| it + POLL < since) {
+                self.probe = Some(connection.send(statement!("select 1")));
+            }
         }
         let connection = self.connection.clone().expect("it was just opened");
-        // A connection that was open before may have died unnoticed.
-        let limit = if connection.opened < since {
+        let limit = if self.probe.is_some() {
             options.attempt()
         } else {
             options.timeout
@@ -134,6 +144,10 @@ impl Appender {
             self.sent = self.answers.len();
             let answer = tokio::select! {
                 biased;
+                Some(answer) = OptionFuture::from(self.probe.as_mut()) => {
+                    self.probe = None;
+                    return answer.map(|_| None);
+                }
                 Some(answer) = self.answers.next() => answer?,
                 () = shared.driver.notified(), if takes_more => return Ok(None),
             };

@@ -14,7 +14,7 @@ use super::reads::Mark;
 use super::{Action, Call, Effects, Intent, NO_LEADER, Role, State, Told};
 use crate::error::{Error, Origin};
 use crate::options::{POLL, longer_pause};
-use crate::tables::row::Head;
+use crate::tables::row::{Cursor, Head};
 
 pub(super) struct Leading {
     pub(super) term: i64,
@@ -185,6 +185,15 @@ impl State {
         match first {
             Some((proposal, size)) => _ = pipeline.push(proposal, size),
             None => pipeline.push_empty(),
+        }
+    }
+
+    /// Takes the result of [`Action::Prepare`]: the row at which the checkpoint ends. Release 0.2.13 may have chosen one without a
+    /// transaction, and the next checkpoint removes the rows before it.
+    pub(crate) fn continue_from(&mut self, checkpoint: Cursor) {
+        let anchor = &mut self.role.leading().pipeline.anchor;
+        if checkpoint.seq > anchor.seq {
+            *anchor = checkpoint;
         }
     }
 

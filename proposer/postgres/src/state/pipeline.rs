@@ -50,6 +50,7 @@ pub(super) struct Pipeline {
     in_doubt: usize,
     /// The server's time begins when there is a row to wait for. Encoding and applying a large entry do not count.
     waits_since: Option<Instant>,
+    encodes_since: Option<Instant>,
     /// The pause after the last failure of the oldest row, and the time of its next attempt.
     pub(super) pause: Option<Duration>,
     repeats_at: Option<Instant>,
@@ -67,6 +68,7 @@ impl Pipeline {
             rows: VecDeque::new(),
             in_doubt: 0,
             waits_since: None,
+            encodes_since: None,
             pause: None,
             repeats_at: None,
         }
@@ -132,9 +134,14 @@ impl Pipeline {
 
     /// Returns `None` if everything is committed.
     pub(super) fn next(&mut self, term: i64, mark: Mark, now: Instant) -> Option<Action> {
+        if let Some(began) = self.encodes_since.take()
+            && let Some(since) = &mut self.waits_since
+        {
+            *since += now - began;
+        }
         let takes_more = self.rows.len() < DEPTH && self.pause.is_none();
         if takes_more && let Some(action) = self.add_row(term, mark) {
-            self.waits_since = None;
+            self.encodes_since = Some(now);
             return Some(action);
         }
         if self.rows.is_empty() {

@@ -20,6 +20,7 @@ struct Script {
     /// The term and the leader that each answer has.
     head: (i64, i64),
     is_other_able: bool,
+    proposed: u64,
 }
 
 impl Script {
@@ -38,6 +39,7 @@ impl Script {
             effects: Effects::default(),
             head: (5, OTHER),
             is_other_able: true,
+            proposed: 0,
         };
         script.hear();
         script.state.end_start();
@@ -130,10 +132,11 @@ impl Script {
     }
 
     fn propose(&mut self, size: usize) -> bool {
+        self.proposed += 1;
         let id = ProposalId {
             term: Term::new(6),
             incarnation: Incarnation::ZERO,
-            version: Version::new(1),
+            version: Version::new(self.proposed),
         };
         let proposal = Proposal {
             id,
@@ -209,6 +212,17 @@ fn only_a_new_row_ends_a_problem_with_writes() {
     script.run();
     assert_eq!(script.leads(), Some(7));
     assert_eq!(script.problems(), "");
+}
+
+#[test]
+fn a_later_proposal_does_not_extend_the_wait_for_the_first() {
+    let mut script = Script::leader();
+    let began = script.now;
+    for _ in 0..3 {
+        assert!(script.propose(8));
+        assert!(matches!(script.run(), Action::Append { since, .. } if since == began));
+        script.pass(3);
+    }
 }
 
 #[test]

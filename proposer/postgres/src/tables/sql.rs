@@ -268,7 +268,7 @@ pub(crate) const PUBLISH: &str = concat!(
     sign!(),
     " where ",
     leads!(),
-    " and saving = $2 and $3 = (select count(*) from @.statehouse_checkpoint where id = $2)
+    " and saving = $2 and $5 >= checkpoint_seq and $3 = (select count(*) from @.statehouse_checkpoint where id = $2)
         and exists (select from @.statehouse_log where seq = $6 and stamp = $7) returning 1"
 );
 

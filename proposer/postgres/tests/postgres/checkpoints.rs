@@ -169,3 +169,24 @@ fn an_entry_that_its_leader_has_not_finished_is_dropped_by_all() {
         assert_eq!(latest(&store), ["a"]);
     }
 }
+
+/// Release 0.2.13 saves a checkpoint at its newest row, even if that has no transaction.
+#[test]
+fn a_checkpoint_never_ends_before_the_previous_one() {
+    let site = site!();
+    let (proxy, database) = site.proxied();
+    let ousted = Ledger::new(database.options(hasty()).create()).unwrap();
+    write(&ousted, "a");
+    let log = Arc::new(site.database().open());
+    let store = Ledger::new(Arc::clone(&log)).unwrap();
+    proxy.set(Flow::Silent);
+    await_lead(&store);
+    log.compact_now().unwrap();
+    assert_eq!(
+        site.number("select max(seq) - max(checkpoint_seq) from statehouse_log, statehouse_head"),
+        1
+    );
+    site.sql("update statehouse_head set checkpoint_seq = checkpoint_seq + 1, written_by = pg_current_xact_id()::xid, term = term + 1, leader = 0");
+    until("a checkpoint of the next term", || log.compact_now().ok());
+    assert_eq!(latest(&site.open()), ["a"]);
+}

@@ -17,6 +17,9 @@ use crate::support::{
     PASSWORD, PATIENCE, STANDBYS, await_lead, calm, hasty, latest, problems, site, until,
 };
 
+/// After this time, a leader doubts its connection.
+const QUIET_TIME: Duration = Duration::from_millis(200);
+
 /// A leader and a follower that take commands.
 struct Pair {
     commands: [Commands<Append>; 2],
@@ -171,8 +174,25 @@ fn the_first_write_after_a_gateway_has_forgotten_the_connections_succeeds() {
     let has_logged_in = || site.connections("query like '%statehouse_mail%'") > 0;
     until("the last login", || has_logged_in().then_some(()));
     proxy.forget();
+    thread::sleep(QUIET_TIME);
     write(&store, "b");
     assert_eq!(latest(&store), ["a", "b"]);
+}
+
+/// Only a silent connection is given up early. A repetition would need as long again.
+#[test]
+fn a_slow_commit_gets_the_whole_timeout() {
+    let site = site!();
+    let mut options = calm();
+    options.timeout = Duration::from_secs(15);
+    let store = Ledger::new(site.database().options(options).create()).unwrap();
+    write(&store, "a");
+    site.sql(
+        "create function slow() returns trigger language plpgsql as 'begin perform pg_sleep(10); return new; end';
+        create trigger slow before insert on statehouse_log for each row execute function slow()",
+    );
+    thread::sleep(QUIET_TIME);
+    write(&store, "b");
 }
 
 #[test]

@@ -81,7 +81,7 @@ fn ten_instances_take_commands_and_agree() {
             .then_some(())
     });
     assert_eq!(members().iter().filter(|it| it.is_leader).count(), 1);
-    assert!(site.connections("true") <= 4 * 10);
+    assert!(site.connections("true") <= 3 * 10);
     assert!(
         get(&stores[9], "/metrics")
             .1

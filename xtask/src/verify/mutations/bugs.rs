@@ -501,9 +501,9 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     },
     Edit {
         what: "an update whose old object is unknown matches every query",
-        file: "store-core/src/watch/mod.rs",
-        original: "old: None, .. } => Match::by_key(&condition, new),",
-        replacement: "old: None, .. } => if BUG { Match::Yes } else { Match::by_key(&condition, new) },",
+        file: "store-core/src/watch/predicate.rs",
+        original: "Old::Unknown => Match::by_key(condition, new),",
+        replacement: "Old::Unknown => if BUG { Match::Yes } else { Match::by_key(condition, new) },",
     },
     Edit {
         what: "a commit does not find the watches of a key that an object has lost",

@@ -8,7 +8,7 @@ use proposer::{Epoch, Incarnation, Outcome, ProposalId, Version};
 
 use super::*;
 use crate::tables::listing::Listed;
-use crate::tables::row::{Head, PART_BYTES};
+use crate::tables::row::{Head, LogRow, PART_BYTES};
 
 const OWN: i64 = 1;
 const OTHER: i64 = 2;
@@ -78,7 +78,7 @@ impl Script {
         }
     }
 
-    fn read(&mut self, cursor: Cursor) {
+    fn batch(&self, cursor: Cursor) -> Batch {
         let head = Head {
             term: self.head.0,
             leader: self.head.1,
@@ -87,10 +87,14 @@ impl Script {
             last_seq: cursor.seq,
             own_stamp: Some(cursor.stamp),
         };
-        let batch = Batch {
+        Batch {
             head,
             rows: Vec::new(),
-        };
+        }
+    }
+
+    fn read(&mut self, cursor: Cursor) {
+        let batch = self.batch(cursor);
         self.state.read(batch, self.now, &mut self.effects).unwrap();
     }
 
@@ -180,7 +184,22 @@ fn a_winner_reads_the_log_before_it_leads() {
     script.head = (5, 0);
     script.pass(1);
     script.win();
-    assert!(matches!(script.next(), Action::Read(_)));
+    let Action::Read(cursor) = script.next() else {
+        panic!("it does not read");
+    };
+    let mut batch = script.batch(cursor);
+    batch.head.last_seq = 1;
+    batch.rows.push(LogRow {
+        cursor: Cursor { seq: 1, ..cursor },
+        part: 0,
+        is_last: true,
+        content: vec![1],
+    });
+    script
+        .state
+        .read(batch, script.now, &mut script.effects)
+        .unwrap();
+    assert!(matches!(script.next(), Action::Call(Call::ApplyEntries(_))));
     assert_eq!(script.leads(), None);
 }
 

@@ -92,6 +92,23 @@ fn all_instances_leave_a_primary_that_has_become_read_only() {
     });
 }
 
+/// The heartbeat, which would notice it later, waits for a lock.
+#[test]
+fn a_read_notices_by_itself_that_its_server_is_read_only() {
+    let site = site!(own_server);
+    let _leader = site.create();
+    let mut options = calm();
+    options.timeout = 10 * PATIENCE;
+    let follower = Ledger::new(site.database().options(options).open()).unwrap();
+    let _lock = site.begin("lock statehouse_instance");
+    until("both heartbeats", || {
+        (site.connections("wait_event_type = 'Lock'") == 2).then_some(())
+    });
+    site.set("default_transaction_read_only", "on");
+    await_problem(&follower, "does not allow writes");
+    site.set("default_transaction_read_only", "off");
+}
+
 /// The pooler keeps the connections of its clients, and then leads them to a standby.
 #[test]
 fn all_instances_follow_a_switchover_behind_a_paused_pooler() {

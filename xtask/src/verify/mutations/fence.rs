@@ -64,7 +64,7 @@ pub(super) const BUGS: &[Edit] = &[
         what: "truth: a read ends a problem with writes",
         file: "proposer/postgres/src/state/health.rs",
         original: "self.election.take_if(|_| has_working_leader);",
-        replacement: "self.append.take_if(|_| BUG);\nself.election.take_if(|_| has_working_leader || BUG);",
+        replacement: "if BUG { self.append = None; self.election = None; }\nself.election.take_if(|_| has_working_leader);",
     },
     Edit {
         what: "no false alarm: a former leader reads on within an entry",

@@ -101,12 +101,12 @@ fn a_journal_is_reached_under_each_name_of_its_directory_and_no_other() {
     ];
     assert_reached_only_by(&site, &open, &directory(&site.path("live")), &same, &others);
 
-    // The state can be saved wherever the directory has gone.
+    // The state can be saved wherever the directory has gone. The log fails once it notices the move.
     let rescue = |dir| {
         run(
             &site,
             &format!("--data-dir {dir} --admin-socket ./socket"),
-            "backup ./rescued",
+            "backup --allow-stale ./rescued",
         )
     };
     fs::rename(site.path("live"), site.path("moved")).unwrap();

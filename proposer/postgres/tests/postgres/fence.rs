@@ -118,18 +118,23 @@ fn a_new_leader_has_the_append_that_its_election_has_waited_for() {
     // The append now holds its lock on the head, and waits for this row.
     let obstacle = site.begin("insert into statehouse_log values (1, 7, 1, 100, 0, true, '')");
     let new = site.open();
+    let id = site.number("select leader from statehouse_head");
+    let end_lease = || site.sql(&format!("delete from statehouse_instance where id = {id}"));
     thread::scope(|scope| {
         let writer = scope.spawn(|| try_write(&old, "a"));
         until("the append", || (site.connections(WAITS) > 0).then_some(()));
         until("the election", || {
-            site.sql(
-                "delete from statehouse_instance where id = (select leader from statehouse_head)",
-            );
+            end_lease();
             (site.connections(WAITS) > 1 || new.leading_term().is_some()).then_some(())
         });
         obstacle.roll_back();
         let is_written = matches!(writer.join().unwrap(), Written::At(_));
-        assert!(await_lead(&new) > term);
+        // The election may have given up its wait.
+        let next = until("the leadership", || {
+            end_lease();
+            new.leading_term()
+        });
+        assert!(next > term);
         assert!(
             !is_written || new.view().version().get() == 1,
             "the new leader lacks an acknowledged write"

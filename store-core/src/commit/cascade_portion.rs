@@ -3,8 +3,6 @@
 //! A portion skips the objects that have gained a referrer since the plan was made. If the target is one of them, a new plan covers the
 //! rest. So writers that add objects cost only the work for those objects.
 
-use std::collections::HashMap;
-
 use crate::commit::integrity::{Integrity, Obstacle};
 use crate::commit::portion::Deleted;
 use crate::commit::write::WriteTx;
@@ -133,7 +131,10 @@ impl<S: Schema> WriteTx<'_, S> {
     ) -> Result<(), DeleteError> {
         while let Some(mut group) = plan.next_group(|id| self.tables.row_of(id)) {
             if !group.is_empty() && !integrity.links.has_other_referrers(&self.tables, &group) {
-                self.order_opened_cycle(integrity, &mut group);
+                if group.len() > 1 {
+                    // A write may have opened this cycle since the plan was made.
+                    Cascade::of(&integrity.links, &self.tables, group.to_vec()).sort(&mut group);
+                }
                 let first = group[0];
                 let is_first = deleted.count == 0;
                 match self.delete_all(integrity, &group, &self.room_in_portion(first, is_first)) {
@@ -151,18 +152,6 @@ impl<S: Schema> WriteTx<'_, S> {
             plan.next += 1;
         }
         Ok(())
-    }
-
-    /// A write may have opened a cycle since the plan was made. Its objects then go before their targets, and otherwise keep their order.
-    fn order_opened_cycle(&self, integrity: &Integrity, cycle: &mut [Row]) {
-        if cycle.len() > 1 {
-            let groups = Cascade::of(&integrity.links, &self.tables, cycle.to_vec()).groups();
-            let places = groups.iter().enumerate();
-            let places: HashMap<_, _> = places
-                .flat_map(|(at, rows)| rows.iter().map(move |row| (*row, at)))
-                .collect();
-            cycle.sort_by_key(|row| places[row]);
-        }
     }
 
     /// Whether a rule refuses the deletion of an object now.

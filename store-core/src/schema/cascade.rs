@@ -102,6 +102,15 @@ impl Cascade {
         groups
     }
 
+    /// Puts objects of the cascade into the order of their groups. Those of one group keep their order.
+    pub(crate) fn sort(&self, rows: &mut [Row]) {
+        let mut places = HashMap::new();
+        for (place, group) in self.groups().into_iter().enumerate() {
+            places.extend(group.into_iter().map(|row| (row, place)));
+        }
+        rows.sort_by_key(|row| places[row]);
+    }
+
     /// Returns for each object the others whose deletion cascades to it directly.
     pub(crate) fn owners(&self) -> HashMap<Row, Vec<Row>> {
         let mut owners = HashMap::<_, Vec<_>>::new();

@@ -47,8 +47,19 @@ impl Inspection {
             return BTreeSet::new();
         }
         let recode = |bytes: &[u8]| Some(encode(&(kind.decode)(kind.format, bytes).ok()?));
-        let paths = (self.find)(stored, &kept, &recode).into_iter();
-        paths.map(|it| format!("{}.{it}", kind.table())).collect()
+        self.paths(kind.table(), stored, &kept, &recode)
+    }
+
+    /// Maps and sets are large, so this function has no type parameter.
+    fn paths(
+        self,
+        table: &str,
+        stored: &[u8],
+        kept: &[u8],
+        recode: Recode<'_>,
+    ) -> BTreeSet<String> {
+        let paths = (self.find)(stored, kept, recode).into_iter();
+        paths.map(|it| format!("{table}.{it}")).collect()
     }
 
     /// Counts the fields that an object has lost of its record.
@@ -58,12 +69,7 @@ impl Inspection {
         record: &Record<'_>,
         all: &Mutex<DroppedFields>,
     ) {
-        for path in self.dropped_from::<S>(object, record) {
-            let mut all = lock(all);
-            if all.len() < DROPPED_PATHS_MAX || all.contains_key(&path) {
-                *all.entry(path).or_default() += 1;
-            }
-        }
+        add(self.dropped_from::<S>(object, record), all);
     }
 
     /// Like [`Inspection::dropped`], for a record of any table and format.
@@ -76,6 +82,15 @@ impl Inspection {
             return BTreeSet::new();
         }
         self.dropped::<S>(object, record.body)
+    }
+}
+
+fn add(paths: BTreeSet<String>, all: &Mutex<DroppedFields>) {
+    for path in paths {
+        let mut all = lock(all);
+        if all.len() < DROPPED_PATHS_MAX || all.contains_key(&path) {
+            *all.entry(path).or_default() += 1;
+        }
     }
 }
 

@@ -3,7 +3,6 @@
 //! All operands share the keys of an event's objects. A list finds its operands with the [`Lookup`] of a long *or*, and asks no others.
 
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
 
@@ -55,7 +54,8 @@ pub(super) struct List<S: Schema> {
     operands: Vec<Accept<S>>,
     /// The operands that may match a change in any table.
     unguarded: Vec<usize>,
-    by_table: BTreeMap<usize, Queries<S>>,
+    /// A schema has few tables, and each program would compile a map.
+    by_table: Vec<Queries<S>>,
 }
 
 /// The queries on one table that the operands of a list begin with.
@@ -159,7 +159,8 @@ impl<'a, S: Schema> Subject<'a, S> {
     fn operands_in(&mut self, list: &List<S>) -> SmallVec<[usize; 4]> {
         let known = self.known;
         let mut found = SmallVec::from_slice(&list.unguarded);
-        if let Some(queries) = list.by_table.get(&self.event.object().ordinal())
+        let ordinal = self.event.object().ordinal();
+        if let Some(queries) = list.by_table.iter().find(|it| it.table.ordinal == ordinal)
             && let Some((new, old)) = self.objects(&queries.table)
         {
             let mut add = |lookup: &Lookup, object: &mut Candidate<'_>| {
@@ -207,7 +208,7 @@ impl<S: Schema> List<S> {
             }
         }
         let mut unguarded = Vec::new();
-        let mut found = BTreeMap::new();
+        let mut found: Vec<(Table<S>, Vec<_>)> = Vec::new();
         for (number, operand) in operands.iter().enumerate() {
             let mut rest = vec![operand];
             while let Some(part) = rest.pop() {
@@ -216,16 +217,20 @@ impl<S: Schema> List<S> {
                     Some(Parts::Filtered(first, _)) => rest.push(first),
                     Some(Parts::AnyOf(nested)) => rest.extend(&nested.operands),
                     Some(Parts::Query(table, condition)) => {
-                        let entry = found.entry(table.ordinal);
-                        let (_, all) = entry.or_insert_with(|| (table, Vec::new()));
+                        let at = found.iter().position(|it| it.0.ordinal == table.ordinal);
+                        let at = at.unwrap_or_else(|| {
+                            found.push((table, Vec::new()));
+                            found.len() - 1
+                        });
+                        let all = &mut found[at].1;
                         condition.for_each_alternative(&mut |guards| all.push((number, guards)));
                     }
                 }
             }
         }
-        let mut by_table = BTreeMap::new();
-        for (ordinal, (table, all)) in found {
-            by_table.insert(ordinal, Queries::of(table, all));
+        let mut by_table = Vec::new();
+        for (table, all) in found {
+            by_table.push(Queries::of(table, all));
         }
         Self {
             operands,

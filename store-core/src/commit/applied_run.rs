@@ -52,8 +52,8 @@ impl<S: Schema> AppliedRun<S> {
     /// the store is still opening: no user code can reach it then.
     ///
     /// # Errors
-    /// If a table rejects a change, or its code panics. The tables then have the same objects as before. During a recovery, a conflict relaxes the table's
-    /// unique indexes instead.
+    /// If a table rejects a change, or its code panics. The tables then have the same objects as before. During a recovery, a conflict
+    /// relaxes the table's unique indexes instead.
     pub(crate) fn add(
         &mut self,
         mut proposal: Proposal<Changes<S>>,

@@ -31,7 +31,10 @@ impl Pair {
     fn new(database: &Database) -> Self {
         let stores = [database.create(), database.open()].map(|log| Ledger::new(log).unwrap());
         let runtime = Runtime::new().unwrap();
-        let commands = runtime.block_on(async { stores.each_ref().map(Commands::new) });
+        let mut options = CommandOptions::default();
+        options.command_bytes_max = 2 << 20;
+        let start = |store| Commands::with_options(store, options.clone());
+        let commands = runtime.block_on(async { stores.each_ref().map(start) });
         let pair = Self {
             commands,
             runtime,
@@ -47,6 +50,28 @@ impl Pair {
             .runtime
             .block_on(self.commands[through].send(&id.parse().unwrap(), &Append(id.clone())));
         sent.is_ok()
+    }
+
+    /// Repeats a command that takes two rows through each instance, while a fault lasts. Each must apply once.
+    fn send_large_during(&self, fault: impl FnOnce()) {
+        let ids = ["large-0", "large-1"];
+        thread::scope(|scope| {
+            for (commands, id) in self.commands.iter().zip(ids) {
+                let command = Append(format!("{id}{}", " ".repeat(1_200_000)));
+                let id = id.parse().unwrap();
+                scope.spawn(move || {
+                    until("a large command", || {
+                        self.runtime.block_on(commands.send(&id, &command)).ok()
+                    })
+                });
+            }
+            fault();
+        });
+        for store in &self.stores {
+            let lines = latest(store);
+            let count = |id| lines.iter().filter(|it| it.trim_end() == id).count();
+            assert_eq!(ids.map(count), [1, 1]);
+        }
     }
 
     /// Waits until each instance takes a command, has both, and shows no problem.
@@ -122,12 +147,14 @@ fn all_instances_follow_a_switchover_behind_a_paused_pooler() {
     let console = site.url_at(pooler.port).replace("/postgres", "/pgbouncer");
     site.server
         .run("psql", &["-Xq", &console, "--command=PAUSE"]);
-    site.server.crash();
-    site.server.write("standby.signal", "");
-    site.server.resume();
-    standby.run("pg_ctl", &["promote"]);
-    site.server
-        .run("psql", &["-Xq", &console, "--command=RESUME"]);
+    pair.send_large_during(|| {
+        site.server.crash();
+        site.server.write("standby.signal", "");
+        site.server.resume();
+        standby.run("pg_ctl", &["promote"]);
+        site.server
+            .run("psql", &["-Xq", &console, "--command=RESUME"]);
+    });
     pair.await_commands("second");
 }
 
@@ -138,7 +165,26 @@ fn all_instances_leave_an_old_primary_that_answers_but_cannot_commit() {
     let url = site.url_of([site.server.port(), standby.port()]);
     let pair = Pair::new(&site.database_at(&url).options(hasty()));
     standby.run("pg_ctl", &["promote"]);
+    pair.send_large_during(|| ());
     pair.await_commands("second");
+}
+
+/// Regression: the start waited for a pause in the notifications. Each of its reads here takes longer than that pause.
+#[test]
+fn an_instance_starts_beside_a_busy_leader() {
+    let site = site!();
+    let (leader, _listener) = (site.create(), site.open());
+    site.sql(
+        "do $$ begin execute replace(
+            pg_get_functiondef('statehouse_read'::regproc), 'return query', 'perform pg_sleep(0.5); return query'); end $$",
+    );
+    let start = thread::spawn(move || site.open());
+    let began = Instant::now();
+    while !start.is_finished() {
+        write(&leader, "a");
+        assert!(began.elapsed() < PATIENCE, "the start does not end");
+    }
+    assert_eq!(latest(&start.join().unwrap()), latest(&leader));
 }
 
 #[test]

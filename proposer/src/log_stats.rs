@@ -25,6 +25,8 @@ pub struct LogStats {
     pub failed_checkpoints: u64,
     /// Why the last attempt has failed, if it has. The log retries, and grows until it succeeds.
     pub checkpoint_error: Option<String>,
+    /// Number of transactions that the log has written again, because a failover of its database had lost them.
+    pub repaired_versions: u64,
 }
 
 impl Default for LogStats {
@@ -40,6 +42,7 @@ impl Default for LogStats {
             last_checkpoint: None,
             failed_checkpoints: 0,
             checkpoint_error: None,
+            repaired_versions: 0,
         }
     }
 }

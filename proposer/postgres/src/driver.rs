@@ -20,11 +20,12 @@ use proposer::erased::Replica;
 use proposer::{AbortReason, DatabaseProblem, Key};
 use tokio::runtime::Runtime;
 use tokio::time::{timeout, timeout_at};
+use tokio_postgres::Row;
 
 use self::append::Appender;
 use self::compact::Compactor;
 use crate::checkpoint::Checkpoint;
-use crate::connection::{Reach, Session, statement};
+use crate::connection::{Reach, Session, Statement, statement};
 use crate::control::{Control, new_runtime};
 use crate::error::{Error, Result};
 use crate::options::millis;
@@ -32,7 +33,8 @@ use crate::setup::{Creation, Origin, identify};
 use crate::shared::bulk::until_stop;
 use crate::shared::{Shared, lock, tail};
 use crate::state::{Action, State};
-use crate::tables::row::{Batch, Cursor};
+use crate::tables::lost::LostRows;
+use crate::tables::row::{Batch, Cursor, Head, StoredRow, incomplete};
 use crate::tables::sql;
 
 /// A checkpoint may be replaced while a start reads it.
@@ -202,6 +204,7 @@ impl Driver<'_> {
                 Action::Release(term) => {
                     _ = self.wait_for(self.session.commit(statement!(sql::RELEASE, term)))?;
                 }
+                Action::Repair(lost) => self.repair(&lost)?,
                 Action::Depose(term) => {
                     self.wait_for(self.session.commit(statement!(
                         sql::DEPOSE,
@@ -220,28 +223,28 @@ impl Driver<'_> {
         self.compactor.poll(shared, &self.replica);
         let rows = self.wait_for(self.session.repeat(cursor.read(&shared.target)))?;
         let batch = Batch::of(&rows, shared.seal());
-        let batch = batch.inspect_err(|error| self.session.note_answer(error))?;
+        let mut batch = batch.inspect_err(|error| self.session.note_answer(error))?;
+        if shared.target.options.repair_window.is_some() {
+            let stored = rows[..batch.rows.len()].iter().map(StoredRow::of);
+            batch.stored = stored.collect::<Result<_>>()?;
+        }
         drop(rows);
         shared.decide(|state, now, effects| state.read(batch, now, effects))
     }
 
-    fn elect(&self, seen: i64, least: i64) -> Result {
+    fn elect(&self, seen: Head, least: i64) -> Result {
         let shared = self.shared;
         let formats = (shared.payloads.formats)();
         let elect = statement!(
             sql::ELECT,
-            seen,
+            seen.term,
             shared.id,
             formats,
             least,
-            shared.seal().service
+            shared.seal().service,
+            seen.is_in_place
         );
-        let rows = self.wait_for(self.session.commit(elect));
-        let rows = rows.inspect_err(|error| {
-            if error.is_wait() {
-                self.end_half_sent_statements();
-            }
-        })?;
+        let rows = self.update_head(elect)?;
         let won = match rows.first() {
             Some(row) => Some((row.try_get("term")?, row.try_get("needs_epoch")?)),
             None => None,
@@ -250,7 +253,37 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// A failed election may have waited for the lock of such a statement. If ending it fails, the next election tries again.
+    fn repair(&self, lost: &LostRows) -> Result {
+        let shared = self.shared;
+        let answer = self.update_head(lost.statement())?;
+        let answer = answer.first().ok_or_else(incomplete)?;
+        if answer.try_get("has_other_history")? {
+            shared.decide(|state, _, _| state.note_loss());
+        } else if answer.try_get("is_written")? {
+            let rows = lost.rows.iter();
+            let versions: usize = rows.map(|row| row.transactions(shared.seal())).sum();
+            lock(&shared.log_stats).repaired_versions += versions as u64;
+            tracing::warn!(
+                "the database had lost writes after version {}; this instance has written {} rows again, up to version {}",
+                lost.base.version,
+                lost.rows.len(),
+                lost.rows.last().map_or(lost.base, |it| it.cursor).version
+            );
+        }
+        Ok(())
+    }
+
+    /// Commits an election or a repair. Both wait for the locks of all appends.
+    fn update_head(&self, statement: Statement) -> Result<Vec<Row>> {
+        let rows = self.wait_for(self.session.commit(statement));
+        rows.inspect_err(|error| {
+            if error.is_wait() {
+                self.end_half_sent_statements();
+            }
+        })
+    }
+
+    /// If this fails, the next attempt tries again.
     fn end_half_sent_statements(&self) {
         let target = &self.shared.target;
         let end = statement!(

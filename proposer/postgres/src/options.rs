@@ -36,6 +36,10 @@ pub struct PostgresOptions {
     /// Accepts a server with `fsync = off`, as `durable_without_fsync=true` in the URL does. Set it only if your provider makes commits
     /// durable in another way. Default: false.
     pub is_durable_without_fsync: bool,
+    /// Turns on the [repair after a failover](crate#the-repair-after-a-failover): the instance keeps the rows of this time, up to 16 MiB,
+    /// and appends them again if the server has lost them. **That also undoes a deliberate recovery, unless you stop all instances
+    /// first.** From 100 ms to an hour. Default: `None`.
+    pub repair_window: Option<Duration>,
 }
 
 impl Default for PostgresOptions {
@@ -47,13 +51,16 @@ impl Default for PostgresOptions {
             compaction: CompactionLimit::Adaptive,
             name: whoami::hostname().unwrap_or_else(|_| "unnamed".to_owned()),
             is_durable_without_fsync: false,
+            repair_window: None,
         }
     }
 }
 
 impl PostgresOptions {
     pub(crate) fn check(&self) -> Result {
-        for (option, time) in [("lease", self.lease), ("timeout", self.timeout)] {
+        let times = [("lease", self.lease), ("timeout", self.timeout)];
+        let window = self.repair_window.map(|time| ("repair_window", time));
+        for (option, time) in times.into_iter().chain(window) {
             if !(TIME_MIN..=TIME_MAX).contains(&time) {
                 return Err(Error::settings(format!(
                     "the option `{option}` is {time:?}; choose a time from 100 ms to an hour"

@@ -8,6 +8,7 @@
 //! | `following` | catching up, and elections |
 //! | `leading` | the beginning and the end of a term |
 //! | `pipeline` | the leader's proposals and rows |
+//! | `repair` | the rows that a failover may lose |
 //! | `roster` | the other instances |
 //! | `health` | what has failed, and what ends each problem |
 //! | `reads` | the linearizable reads that wait |
@@ -18,6 +19,7 @@ mod health;
 mod leading;
 mod pipeline;
 mod reads;
+mod repair;
 mod roster;
 #[cfg(test)]
 mod tests;
@@ -30,12 +32,13 @@ use proposer::erased::PayloadType;
 use proposer::{AbortReason, ClusterStats, Confirmation, LogPosition, Peer, RequestError, Term};
 
 pub(crate) use self::action::{Action, Call, Effects};
-use self::following::Following;
+use self::following::{Following, Interrupted};
 use self::health::Health;
 pub(crate) use self::health::Mail;
 pub(crate) use self::leading::Appended;
 use self::leading::Leading;
 use self::reads::{Mark, Reads};
+use self::repair::Repair;
 use self::roster::Roster;
 use crate::error::{Error, Result};
 use crate::options::{POLL, PostgresOptions};
@@ -76,6 +79,7 @@ pub(crate) struct State {
     roster: Roster,
     health: Health,
     reads: Reads,
+    repair: Option<Repair>,
     /// The calls of the replica that come before any other action.
     calls: VecDeque<Call>,
     /// The reads that are answered after those calls.
@@ -111,6 +115,7 @@ impl State {
             roster: Roster::new(id, options, payloads, now),
             health: Health::new(options, now),
             reads: Reads::default(),
+            repair: Repair::new(options),
             calls: VecDeque::new(),
             answerable: None,
             compactions: Vec::new(),
@@ -182,21 +187,36 @@ impl State {
             AbortReason::DatabaseUnavailable(error.what.clone()),
             effects,
         );
-        let is_election = match &mut self.role {
+        let interrupted = match &mut self.role {
             Role::Following(following) => following.interrupt(),
-            Role::Leading(_) if self.told == Told::Leads => false,
+            Role::Leading(_) if self.told == Told::Leads => Interrupted::Read,
             Role::Leading(_) => {
                 self.step_down(&NO_LEADER, now, effects);
-                true
+                Interrupted::Election
             }
         };
-        self.has_news = true;
-        if is_election {
-            self.health.fail_election(error, now);
-        } else {
-            self.health.read = Some(error);
-            self.reads_at = now + POLL;
+        let reads_at = match interrupted {
+            Interrupted::Read => now + POLL,
+            Interrupted::Repair => {
+                self.health.postpone_election(now);
+                self.health.stands_at()
+            }
+            Interrupted::Election => {
+                self.has_news = true;
+                return self.health.fail_election(error, now);
+            }
+        };
+        if let Some(repair) = &mut self.repair {
+            repair.note_failure();
         }
+        self.read_again(error, reads_at);
+    }
+
+    /// Shows a problem until a read succeeds, and tries the next one at this time.
+    fn read_again(&mut self, problem: Error, time: Instant) {
+        self.health.read = Some(problem);
+        self.has_news = true;
+        self.reads_at = time;
     }
 
     /// Returns the last row with a transaction that the replica has, or is about to get.
@@ -280,9 +300,15 @@ impl State {
         self.health.heartbeat = listing.as_ref().err().cloned();
         let Ok(listing) = listing else { return };
         self.observe(listing.term, listing.leader, effects);
+        if let Some(repair) = self.repair.as_mut().filter(|_| listing.is_in_place) {
+            repair.expire(sent);
+        }
         if let Role::Leading(leading) = &mut self.role {
             if listing.is_in_place && listing.term == leading.term {
                 leading.held_until = leading.held_until.max(sent + self.options.lease);
+                if let Some(repair) = self.repair.as_mut().filter(|_| leading.pipeline.is_idle()) {
+                    repair.note_complete(sent);
+                }
             } else {
                 self.hear_news(effects);
             }

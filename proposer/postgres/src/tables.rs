@@ -2,6 +2,7 @@
 
 pub(crate) mod entry;
 pub(crate) mod listing;
+pub(crate) mod lost;
 pub(crate) mod row;
 pub(crate) mod seal;
 pub(crate) mod sql;

@@ -78,6 +78,10 @@ const PROBLEMS: &[Metric<usize>] = &[
     ("store_instance_problems", Gauge, "Reasons why commands through this instance fail.", |count| *count as u64),
 ];
 #[rustfmt::skip]
+const REPAIRS: &[Metric<u64>] = &[
+    ("store_repaired_versions", Counter, "Transactions that this instance has written again after a failover.", |count| *count),
+];
+#[rustfmt::skip]
 const MEMBER: &[Metric<MemberStats>] = &[
     ("raft_member_leader", Gauge, "Whether a member leads.", |of| of.is_leader.into()),
     ("raft_member_voter", Gauge, "Whether a member has a vote.", |of| of.is_voter.into()),
@@ -188,7 +192,9 @@ impl<S: Schema> Collector for Metrics<S> {
                 .filter(|_| view.has_state())
                 .map(|(name, len)| (Some(label("table", name)), len)),
         )?;
-        if let Some(log) = self.store.log_stats() {
+        let log = self.store.log_stats();
+        let repaired = log.as_ref().map(|it| it.repaired_versions);
+        if let Some(log) = log {
             encode_log(&mut out, log)?;
         }
         let cluster = self.store.cluster().map(proposer::Cluster::stats);
@@ -218,6 +224,8 @@ impl<S: Schema> Collector for Metrics<S> {
             PROBLEMS,
             instances.map(|it| (None, it.problems().len())),
         )?;
+        let repaired = instances.and(repaired);
+        encode(&mut out, REPAIRS, repaired.map(|count| (None, count)))?;
         if let Some(commands) = &self.commands {
             encode_commands(&mut out, &commands.read())?;
         }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use proposer::DatabaseProblem;
+use tokio::task::AbortHandle;
 use tokio::time::{sleep, sleep_until};
 
 use crate::connection::address::Host;
@@ -42,6 +43,8 @@ struct Choice {
     generation: u64,
     /// The address that has worked last, and when its server has started. A proxy may lead one address to another server.
     last: Option<(Address, SystemTime)>,
+    /// The sockets to that server.
+    sockets: Vec<AbortHandle>,
     is_left: bool,
     /// Why the last search has failed, if it has.
     failure: Option<Error>,
@@ -136,9 +139,16 @@ impl Dialer {
     fn choose(&self, address: Address, connection: &mut Connection) {
         let mut choice = self.choice();
         let server = (address, connection.server_start);
-        if choice.last.replace(server) != Some(server) {
+        let former = choice.last.replace(server);
+        if former != Some(server) {
             choice.generation += 1;
         }
+        // A silent server must not hold up a statement for a whole timeout, because the others wait only a lease for the last leader.
+        if former.is_some_and(|(_, start)| start != connection.server_start) {
+            choice.sockets.drain(..).for_each(|it| it.abort());
+        }
+        choice.sockets.retain(|it| !it.is_finished());
+        choice.sockets.push(connection.task.clone());
         choice.is_left = false;
         connection.generation = choice.generation;
     }

@@ -56,7 +56,8 @@ pub(crate) struct Connection {
     has_warning: Arc<AtomicBool>,
     prepared: OnceLock<(&'static str, tokio_postgres::Statement)>,
     may_prepare: MayPrepare,
-    task: AbortHandle,
+    /// It moves the bytes, and owns the socket.
+    pub(super) task: AbortHandle,
     is_retired: AtomicBool,
     /// When its login has ended.
     pub(crate) opened: Instant,

@@ -16,14 +16,14 @@ use crate::options::POLL;
 use crate::shared::{Shared, lock};
 use crate::state::Appended;
 use crate::tables::entry;
-use crate::tables::row::NewRow;
+use crate::tables::row::{NewRow, StoredRow};
 
 #[derive(Default)]
 pub(super) struct Appender {
     /// The entry whose parts are getting their rows.
     entry: Vec<u8>,
-    /// One for each unconfirmed row, with the time at which it was made.
-    statements: VecDeque<(Statement, Instant)>,
+    /// One for each unconfirmed row, with the time at which it was made, and the row for the repair.
+    statements: VecDeque<(Statement, Instant, Option<StoredRow>)>,
     /// One for each of the first statements, on this connection.
     answers: FuturesOrdered<Answer>,
     connection: Option<Arc<Connection>>,
@@ -52,8 +52,9 @@ impl Appender {
         }
         // The row is in the pipeline, so the instance cannot go on without it.
         let statement = row.statement(&shared.target, shared.seal(), &self.entry);
-        let statement = statement.map_err(|error| Error::incompatible(error.what))?;
-        self.statements.push_back((statement, Instant::now()));
+        let (statement, stored) = statement.map_err(|error| Error::incompatible(error.what))?;
+        self.statements
+            .push_back((statement, Instant::now(), stored));
         if row.is_last {
             self.entry = Vec::new();
         }
@@ -86,8 +87,8 @@ impl Appender {
             }
         };
         self.probe = None;
-        if matches!(result, Appended::Committed) {
-            let (_, made) = self.statements.pop_front().expect("an answer has a row");
+        if matches!(result, Appended::Committed(_)) {
+            let (_, made, _) = self.statements.pop_front().expect("an answer has a row");
             lock(&shared.log_stats).record_flush(made.elapsed());
             self.last_commit = Some(Instant::now());
         } else {
@@ -138,7 +139,7 @@ impl Appender {
         };
         let exchange = async {
             connection.prepare(&self.statements[0].0).await?;
-            for (statement, _) in self.statements.range(self.answers.len().min(rows)..rows) {
+            for (statement, ..) in self.statements.range(self.answers.len().min(rows)..rows) {
                 self.answers.push_back(connection.send(statement.clone()));
             }
             self.sent = self.answers.len();
@@ -154,7 +155,7 @@ impl Appender {
             let is_appended = answer.first().map(|row| row.try_get(0)).transpose()?;
             Ok(Some(match is_appended {
                 Some(true) if connection.take_warning() => Appended::Cancelled { sent: self.sent },
-                Some(true) => Appended::Committed,
+                Some(true) => Appended::Committed(self.statements[0].2.take()),
                 _ => Appended::Refused,
             }))
         };

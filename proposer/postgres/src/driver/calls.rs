@@ -132,7 +132,7 @@ impl Driver<'_> {
         let position = match checkpoint.load(shared, &*self.replica)? {
             Ok(position) => position,
             Err(RestoreError::Older { .. }) => {
-                shared.decide(|state, _, _| state.load(None));
+                shared.decide(|state, _, _| state.note_loss());
                 return Ok(());
             }
             Err(RestoreError::Io(error)) => return Err(Error::unavailable(error.to_string())),
@@ -154,7 +154,7 @@ impl Driver<'_> {
         }
         let replaced = std::mem::replace(&mut *lock(&shared.history), tail(position));
         drop(replaced);
-        shared.decide(|state, _, _| state.load(Some(checkpoint.cursor)));
+        shared.decide(|state, _, _| state.load(checkpoint.cursor));
         Ok(())
     }
 }

@@ -5,7 +5,8 @@ use std::time::Instant;
 use proposer::erased::Proposal;
 use proposer::{AbortReason, Confirmation, Outcome, Peer, Term};
 
-use crate::tables::row::{Cursor, NewRow};
+use crate::tables::lost::LostRows;
+use crate::tables::row::{Cursor, Head, NewRow};
 
 /// The driver's next step.
 pub(crate) enum Action {
@@ -16,9 +17,9 @@ pub(crate) enum Action {
     Read(Cursor),
     /// Send a heartbeat, to get a current list of the instances.
     List,
-    /// Replace the term `seen` by one that is at least `least`.
+    /// Replace the term of the head `seen` by one that is at least `least`.
     Elect {
-        seen: i64,
+        seen: Head,
         least: i64,
     },
     /// Record that the epoch of this term has begun, if it has needed one, and look up the checkpoint.
@@ -36,6 +37,8 @@ pub(crate) enum Action {
     },
     /// Give this term up.
     Release(i64),
+    /// Append these rows again.
+    Repair(LostRows),
     /// Fence the leader with a term above this one, so that the next one begins an epoch.
     Depose(i64),
     /// The database lacks transactions that the replica has.

@@ -7,8 +7,9 @@ use proposer::{AbortReason, LogPosition};
 
 use super::reads::Mark;
 use super::{Action, Call, Effects, Intent, NO_LEADER, Role, State, Told};
-use crate::error::Result;
-use crate::options::poll_pause;
+use crate::error::{Error, Result};
+use crate::options::{POLL, poll_pause};
+use crate::tables::lost::LostRows;
 use crate::tables::row::{Batch, Cursor, Head, Reader, missing};
 
 pub(super) struct Following {
@@ -25,6 +26,9 @@ pub(super) struct Following {
 enum Step {
     Idle,
     Reading(Round),
+    /// The server lacks rows that this instance has kept.
+    Ahead(Round, LostRows),
+    Repairing(Round),
     /// The replica is getting the last rows of the round.
     CaughtUp(Round, Head),
     /// Nobody seems to lead, so it asks who runs.
@@ -43,6 +47,7 @@ enum Step {
 
 /// Applies at least everything that was committed before it began.
 struct Round {
+    began: Instant,
     mark: Mark,
     /// The last row at its beginning.
     goal: i64,
@@ -73,10 +78,20 @@ impl Following {
         }
     }
 
-    /// Gives up the current step. Returns whether that was an election.
-    pub(super) fn interrupt(&mut self) -> bool {
-        matches!(mem::replace(&mut self.step, Step::Idle), Step::Electing(..))
+    /// Gives up the current step.
+    pub(super) fn interrupt(&mut self) -> Interrupted {
+        match mem::replace(&mut self.step, Step::Idle) {
+            Step::Electing(..) => Interrupted::Election,
+            Step::Repairing(_) => Interrupted::Repair,
+            _ => Interrupted::Read,
+        }
     }
+}
+
+pub(super) enum Interrupted {
+    Read,
+    Repair,
+    Election,
 }
 
 impl Role {
@@ -107,13 +122,17 @@ impl State {
                 if now < due || (self.is_starting && !self.has_news) {
                     return Some(Action::Wait(due));
                 }
-                self.begin_round(None);
+                self.begin_round(None, now);
                 None
             }
-            Step::Reading(mut round) => {
+            Step::Reading(mut round) | Step::Repairing(mut round) => {
                 round.known_term = self.roster.term;
                 following.step = Step::Reading(round);
                 Some(Action::Read(following.reader.cursor))
+            }
+            Step::Ahead(round, lost) => {
+                following.step = Step::Repairing(round);
+                Some(Action::Repair(lost))
             }
             Step::CaughtUp(round, head) => self.end_round(round, head, applied, now, effects),
             Step::Listing(head) => {
@@ -128,7 +147,10 @@ impl State {
                 None
             }
             Step::Behind { lacks_transactions } => {
-                following.step = Step::Deposing { lacks_transactions };
+                if self.await_last_leader(now) {
+                    return None;
+                }
+                self.role.following().step = Step::Deposing { lacks_transactions };
                 Some(Action::Depose(self.roster.term))
             }
             // Only a server that can commit has got this far, so a former primary never causes that report.
@@ -139,9 +161,10 @@ impl State {
         }
     }
 
-    fn begin_round(&mut self, victory: Option<Victory>) {
+    fn begin_round(&mut self, victory: Option<Victory>, now: Instant) {
         self.has_news = false;
         self.role.following().step = Step::Reading(Round {
+            began: now,
             mark: self.reads.mark(),
             goal: i64::MAX,
             known_term: 0,
@@ -149,11 +172,12 @@ impl State {
         });
     }
 
-    pub(super) fn read_as_follower(&mut self, batch: Batch, now: Instant) -> Result {
+    pub(super) fn read_as_follower(&mut self, mut batch: Batch, now: Instant) -> Result {
         if self.told == Told::Leads {
             self.told = Told::Follows(None);
             self.calls.push_back(Call::Follow(None));
         }
+        let newest = self.newest_term();
         let following = self.role.following();
         let Step::Reading(mut round) = mem::replace(&mut following.step, Step::Idle) else {
             unreachable!("only a round reads");
@@ -169,7 +193,11 @@ impl State {
                 }
             }
             Some(stamp) if stamp == cursor.stamp => {
+                let stored = mem::take(&mut batch.stored);
                 let entries = following.reader.take(batch)?;
+                if let Some(repair) = &mut self.repair {
+                    repair.keep_read(cursor, stored);
+                }
                 if !entries.is_empty() {
                     self.calls.push_back(Call::ApplyEntries(entries));
                 }
@@ -194,24 +222,43 @@ impl State {
                 Step::Reading(round)
             }
             None if head.last_seq > cursor.seq => return Err(missing(cursor.seq)),
+            None if let Some(repair) = &self.repair
+                && let Some(lost) = repair.lost_rows(&head, newest) =>
+            {
+                Step::Ahead(round, lost)
+            }
             _ => Step::Behind {
                 lacks_transactions: true,
             },
         };
+        if let Some(repair) = &mut self.repair {
+            repair.note_head(&head, now);
+        }
         Ok(())
     }
 
-    /// Takes the row at which the checkpoint ends that the replica has loaded. `None` if the replica is ahead of that checkpoint.
-    pub(crate) fn load(&mut self, checkpoint: Option<Cursor>) {
-        let following = self.role.following();
-        match checkpoint {
-            Some(cursor) => following.reader = Reader::after(cursor),
-            None => {
-                following.step = Step::Behind {
-                    lacks_transactions: true,
-                }
-            }
+    /// Takes the row at which the checkpoint ends that the replica has loaded.
+    pub(crate) fn load(&mut self, checkpoint: Cursor) {
+        self.role.following().reader = Reader::after(checkpoint);
+    }
+
+    /// Notes that the replica is ahead of the checkpoint, or that a repair has found another history.
+    pub(crate) fn note_loss(&mut self) {
+        self.role.following().step = Step::Behind {
+            lacks_transactions: true,
+        };
+    }
+
+    /// After a failover, the last leader gets a lease to bring its rows. Until then, the others answer no read, stand for no election, and
+    /// report no loss. Returns whether this instance waits.
+    fn await_last_leader(&mut self, now: Instant) -> bool {
+        let is_open = self.repair.as_ref().is_some_and(|it| it.is_open(now));
+        let waits = is_open && self.roster.is_led_by_another();
+        if waits {
+            let what = "it has restarted or was replaced, and the last leader may still bring writes that it lacks";
+            self.read_again(Error::unavailable(what), now + POLL);
         }
+        waits
     }
 
     fn end_round(
@@ -235,6 +282,12 @@ impl State {
             return None;
         }
         following.next_poll = now + poll_pause(self.has_hints, now - following.last_news);
+        if let Some(repair) = &mut self.repair {
+            repair.note_complete(round.began);
+        }
+        if self.await_last_leader(now) {
+            return None;
+        }
         self.health
             .catch_up(reached, self.roster.is_working(head.leader, now));
         self.answer(round.mark, effects);
@@ -296,7 +349,7 @@ impl State {
     fn elect(&mut self, head: Head, passed: i64, now: Instant) -> Action {
         self.role.following().step = Step::Electing(head, now);
         Action::Elect {
-            seen: head.term,
+            seen: head,
             least: self.roster.term.max(passed).saturating_add(1),
         }
     }
@@ -315,6 +368,6 @@ impl State {
             needs_epoch,
             needs_row: has_ousted || !self.health.is_able(now) || !self.roster.are_all_able(),
         });
-        self.begin_round(victory);
+        self.begin_round(victory, now);
     }
 }

@@ -14,7 +14,7 @@ use super::reads::Mark;
 use super::{Action, Call, Effects, Intent, NO_LEADER, Role, State, Told};
 use crate::error::{Error, Origin};
 use crate::options::{POLL, longer_pause};
-use crate::tables::row::{Cursor, Head};
+use crate::tables::row::{Cursor, Head, StoredRow};
 
 pub(super) struct Leading {
     pub(super) term: i64,
@@ -42,8 +42,8 @@ enum Phase {
 
 /// The result of [`Action::Append`]. `sent` is the number of rows that were on their way.
 pub(crate) enum Appended {
-    /// The oldest row is committed.
-    Committed,
+    /// The oldest row is committed. The repair keeps it.
+    Committed(Option<StoredRow>),
     /// The fence has refused the oldest row.
     Refused,
     /// Somebody has cancelled the wait for a standby. A repetition waits again.
@@ -219,11 +219,15 @@ impl State {
     ) -> bool {
         let pipeline = &mut self.role.leading().pipeline;
         let reason = match result {
-            Appended::Committed => {
-                let (group, mark) = pipeline.confirm();
+            Appended::Committed(stored) => {
+                let previous = pipeline.confirmed;
+                let row = pipeline.confirm();
+                if let Some((repair, stored)) = self.repair.as_mut().zip(stored) {
+                    repair.keep_own(previous, stored, row.made);
+                }
                 self.calls
-                    .extend(group.map(|it| Call::ApplyGroup(it.proposals, it.bytes)));
-                self.answerable = Some(mark);
+                    .extend(row.group.map(|it| Call::ApplyGroup(it.proposals, it.bytes)));
+                self.answerable = Some(row.mark);
                 self.health.append();
                 effects.announces = self.roster.has_others();
                 return true;

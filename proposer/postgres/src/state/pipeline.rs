@@ -26,12 +26,13 @@ pub(super) struct Group {
     pub(super) bytes: usize,
 }
 
-struct Unconfirmed {
+pub(super) struct Unconfirmed {
     cursor: Cursor,
+    pub(super) made: Instant,
     /// The proposals that this row commits, if it ends an entry that has any.
-    group: Option<Group>,
+    pub(super) group: Option<Group>,
     /// The reads that its success answers.
-    mark: Mark,
+    pub(super) mark: Mark,
 }
 
 pub(super) struct Pipeline {
@@ -140,7 +141,7 @@ impl Pipeline {
             *since += now - began;
         }
         let takes_more = self.rows.len() < DEPTH && self.pause.is_none();
-        if takes_more && let Some(action) = self.add_row(term, mark) {
+        if takes_more && let Some(action) = self.add_row(term, mark, now) {
             self.encodes_since = Some(now);
             return Some(action);
         }
@@ -166,7 +167,7 @@ impl Pipeline {
         *self.waits_since.get_or_insert(now)
     }
 
-    fn add_row(&mut self, term: i64, mark: Mark) -> Option<Action> {
+    fn add_row(&mut self, term: i64, mark: Mark, now: Instant) -> Option<Action> {
         let (group, part) = match self.splitting.take() {
             Some(splitting) => splitting,
             None => (self.queue.pop_front()?, 0),
@@ -187,14 +188,20 @@ impl Pipeline {
         }
         self.rows.push_back(Unconfirmed {
             cursor: row.cursor,
+            made: now,
             group: committed,
             mark,
         });
         Some(Action::Encode(row, entry))
     }
 
-    /// Removes the oldest row. Returns the proposals that it has committed, and the reads that it answers.
-    pub(super) fn confirm(&mut self) -> (Option<Group>, Mark) {
+    /// Whether all its rows are confirmed.
+    pub(super) fn is_idle(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    /// Removes the oldest row, which is committed.
+    pub(super) fn confirm(&mut self) -> Unconfirmed {
         let row = self.rows.pop_front().expect("an answer has a row");
         self.confirmed = row.cursor;
         if row.group.is_some() {
@@ -204,7 +211,7 @@ impl Pipeline {
         self.waits_since = None;
         self.pause = None;
         self.repeats_at = None;
-        (row.group, row.mark)
+        row
     }
 
     /// Sends the rows again at this time. The first `sent` ones may have reached the server.

@@ -1,5 +1,7 @@
 //! The rules of the state, with scripted answers and times.
 
+mod repair;
+
 use std::time::Duration;
 
 use proposer::erased::{self, Proposal};
@@ -19,6 +21,8 @@ struct Script {
     effects: Effects,
     /// The term and the leader that each answer has.
     head: (i64, i64),
+    /// The last row of a standby that has taken over, until an election.
+    standby_rows: Option<i64>,
     is_other_able: bool,
     proposed: u64,
 }
@@ -26,18 +30,17 @@ struct Script {
 impl Script {
     /// Another instance leads term 5.
     fn follower() -> Self {
+        Self::start(&PostgresOptions::default())
+    }
+
+    fn start(options: &PostgresOptions) -> Self {
         let now = Instant::now();
         let mut script = Self {
-            state: State::new(
-                OWN,
-                &PostgresOptions::default(),
-                PayloadType::of::<Blob>(),
-                true,
-                now,
-            ),
+            state: State::new(OWN, options, PayloadType::of::<Blob>(), true, now),
             now,
             effects: Effects::default(),
             head: (5, OTHER),
+            standby_rows: None,
             is_other_able: true,
             proposed: 0,
         };
@@ -65,7 +68,7 @@ impl Script {
 
     /// Returns the next action that writes or waits. Reads find no new rows.
     fn run(&mut self) -> Action {
-        loop {
+        for _ in 0..100 {
             match self.next() {
                 Action::Read(cursor) => self.read(cursor),
                 Action::List => self.hear(),
@@ -76,20 +79,23 @@ impl Script {
                 action => return action,
             }
         }
+        panic!("it spins");
     }
 
     fn batch(&self, cursor: Cursor) -> Batch {
+        let last_seq = self.standby_rows.unwrap_or(cursor.seq);
         let head = Head {
             term: self.head.0,
             leader: self.head.1,
-            is_in_place: true,
+            is_in_place: self.standby_rows.is_none(),
             checkpoint_seq: 0,
-            last_seq: cursor.seq,
-            own_stamp: Some(cursor.stamp),
+            last_seq,
+            own_stamp: (cursor.seq <= last_seq).then_some(cursor.stamp),
         };
         Batch {
             head,
             rows: Vec::new(),
+            stored: Vec::new(),
         }
     }
 
@@ -111,7 +117,7 @@ impl Script {
         let listing = Listing {
             term: self.head.0,
             leader: self.head.1,
-            is_in_place: true,
+            is_in_place: self.standby_rows.is_none(),
             is_settled: true,
             others: vec![other],
             ..Listing::default()
@@ -130,7 +136,8 @@ impl Script {
         let Action::Elect { seen, least } = self.run() else {
             panic!("it does not stand");
         };
-        assert_eq!(seen, self.head.0);
+        assert_eq!(seen.term, self.head.0);
+        self.standby_rows = None;
         self.head = (least, OWN);
         self.state.count_election(Some((least, false)), self.now);
     }
@@ -227,7 +234,7 @@ fn only_a_new_row_ends_a_problem_with_writes() {
     script.win();
     assert!(matches!(script.run(), Action::Append { .. }));
     assert!(script.leads().is_none() && !script.problems().is_empty());
-    script.append(Appended::Committed);
+    script.append(Appended::Committed(None));
     script.run();
     assert_eq!(script.leads(), Some(7));
     assert_eq!(script.problems(), "");
@@ -248,7 +255,7 @@ fn a_later_proposal_does_not_extend_the_wait_for_the_first() {
 fn a_leader_that_steps_down_within_an_entry_reads_that_entry_from_its_beginning() {
     let mut script = Script::leader();
     assert!(script.propose(PART_BYTES + 1));
-    script.append(Appended::Committed);
+    script.append(Appended::Committed(None));
     assert_eq!(script.state.cursor().seq, 1);
     script.time_out();
     assert!(matches!(script.next(), Action::Read(Cursor { seq: 0, .. })));
@@ -259,7 +266,7 @@ fn a_call_counts_as_blocked_after_a_time_that_grows_with_its_work() {
     for (bytes, is_blocked) in [(0, true), (100 << 20, false)] {
         let mut script = Script::leader();
         assert!(script.propose(8));
-        script.append(Appended::Committed);
+        script.append(Appended::Committed(None));
         assert!(matches!(script.next(), Action::Call(Call::ApplyGroup(..))));
         script.state.extend_call(bytes);
         script.pass(60);
@@ -279,7 +286,7 @@ fn a_follower_replaces_a_leader_that_runs_but_cannot_work() {
     script.is_other_able = false;
     script.pass(1);
     script.win();
-    script.append(Appended::Committed);
+    script.append(Appended::Committed(None));
     script.run();
     assert_eq!(script.leads(), Some(6));
 }

@@ -4,6 +4,7 @@
 //! An entry may be empty. A new leader writes such a row to prove that it can.
 
 use std::mem;
+use std::sync::Arc;
 
 use proposer::DatabaseProblem;
 use proposer::Version;
@@ -103,18 +104,24 @@ impl NewRow {
         }
     }
 
-    /// Returns the statement that appends it, given its whole entry.
+    /// Returns the statement that appends it, given its whole entry. If the repair is on, it also returns the row.
     pub(crate) fn statement(
         &self,
         target: &Target,
         seal: &Seal,
         entry: &[u8],
-    ) -> Result<Statement> {
+    ) -> Result<(Statement, Option<StoredRow>)> {
         let rest = &entry[self.part * PART_BYTES..];
         let part = signed(self.part);
         let numbers = self.cursor.numbers(part, self.is_last);
         let data = seal.close(PURPOSE, &numbers, &rest[..rest.len().min(PART_BYTES)])?;
-        Ok(statement!(
+        let stored = target.options.repair_window.map(|_| StoredRow {
+            cursor: self.cursor,
+            part,
+            is_last: self.is_last,
+            data: data[..].into(),
+        });
+        let append = statement!(
             sql::APPEND,
             target.quoted_schema.clone(),
             !target.options.is_durable_without_fsync,
@@ -127,7 +134,8 @@ impl NewRow {
             part,
             self.is_last,
             data
-        ))
+        );
+        Ok((append, stored))
     }
 }
 
@@ -193,6 +201,40 @@ pub(crate) fn missing(seq: i64) -> Error {
     Error::damaged(format_args!("row {seq} of the log is missing"))
 }
 
+/// A row as the table has it.
+#[derive(Clone)]
+pub(crate) struct StoredRow {
+    pub(crate) cursor: Cursor,
+    pub(crate) part: i64,
+    pub(crate) is_last: bool,
+    /// It is still sealed.
+    pub(crate) data: Arc<[u8]>,
+}
+
+impl StoredRow {
+    pub(crate) fn of(row: &Row) -> Result<Self> {
+        Ok(Self {
+            cursor: Cursor::of(row)?,
+            part: row.try_get("part")?,
+            is_last: row.try_get("is_last")?,
+            data: row.try_get::<_, &[u8]>("data")?.into(),
+        })
+    }
+
+    /// Returns the number of transactions that it commits. The versions do not tell, because they leap at an epoch.
+    pub(crate) fn transactions(&self, seal: &Seal) -> usize {
+        // Only a single proposal takes several rows.
+        if self.part > 0 || !self.is_last {
+            return self.is_last.into();
+        }
+        let numbers = self.cursor.numbers(self.part, self.is_last);
+        let content = seal.open(PURPOSE, &numbers, &self.data).unwrap_or_default();
+        let mut proposals = Vec::new();
+        entry::split(&content, &mut proposals);
+        proposals.len()
+    }
+}
+
 /// A row whose checksum is right.
 pub(crate) struct LogRow {
     pub(crate) cursor: Cursor,
@@ -205,6 +247,8 @@ pub(crate) struct LogRow {
 pub(crate) struct Batch {
     pub(crate) head: Head,
     pub(crate) rows: Vec<LogRow>,
+    /// The same rows, if the caller has added them for the repair.
+    pub(crate) stored: Vec<StoredRow>,
 }
 
 impl Batch {
@@ -231,7 +275,11 @@ impl Batch {
                 content: content.into_owned(),
             });
         }
-        Ok(Self { head, rows })
+        Ok(Self {
+            head,
+            rows,
+            stored: Vec::new(),
+        })
     }
 }
 

@@ -172,7 +172,8 @@ pub(crate) const FIND_VERSION: &str = "with recursive span (low, high) as (
     found as (select seq - case when is_last then 0 else part + 1 end as seq from @.statehouse_log where seq = (select max(low) from span))
     select seq, stamp, version, total from @.statehouse_log where seq >= (select seq from found) and is_last order by seq limit 1";
 
-/// A term grows by the microseconds since the last election. So it also exceeds the terms of a history that the server has lost.
+/// A term grows by the microseconds since the last election. So it also exceeds the terms of a history that the server has lost. `$6` keeps
+/// an election that was meant for the former server from coming before the repair.
 pub(crate) const ELECT: &str = concat!(
     "update @.statehouse_head head
     set term = greatest(term + greatest(1, micros - elected_at), micros, $4), elected_at = micros, leader = $2, formats = $3, saving = null,
@@ -181,7 +182,9 @@ pub(crate) const ELECT: &str = concat!(
     ", server_start = pg_postmaster_start_time(), ",
     sign!(),
     " from (select (extract(epoch from now()) * 1e6)::int8 as micros) clock
-    where term = $1 and service = $5 and ",
+    where term = $1 and service = $5 and $6 = ",
+    in_place!(),
+    " and ",
     limit_wait!(),
     " returning term, needs_epoch"
 );
@@ -222,6 +225,22 @@ pub(crate) const RELEASE: &str = concat!(
 pub(crate) const DEPOSE: &str = concat!(
     "update @.statehouse_head set term = greatest(term, $1) + 1, leader = 0 where service = $2 and ",
     limit_wait!()
+);
+
+/// Appends lost rows after the row `$4`, and says whether the log has another row in that place. It does not sign the head, so the next
+/// leader begins an epoch. The new term fails each election or repair that has not seen these rows, and exceeds one that a restore has
+/// raised.
+pub(crate) const REPAIR: &str = concat!(
+    "with base as (select stamp = $5 as is_same from @.statehouse_log where seq = $4),
+    fence as (update @.statehouse_head head set term = greatest(term, $2) + 1, leader = $3
+        where term = $1 and (select is_same from base) and not ",
+    in_place!(),
+    " and ",
+    limit_wait!(),
+    " returning 1),
+    added as (insert into @.statehouse_log select seq, stamp, version, total, part, is_last <> 0, data
+        from fence, unnest($6, $7, $8, $9, $10, $11, $12) lost (seq, stamp, version, total, part, is_last, data))
+    select exists (select from fence) as is_written, exists (select from base where not is_same) as has_other_history"
 );
 
 pub(crate) const CHECKPOINT: &str = "select checkpoint, checkpoint_parts, checkpoint_bytes, checkpoint_seq, seq, stamp, version, total

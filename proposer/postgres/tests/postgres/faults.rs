@@ -1,6 +1,7 @@
 //! Three processes and their server, under seeded faults, while clients send commands and read. `cargo xtask verify postgres` repeats it.
 //!
-//! A seed chooses the order of the faults, their victims and their lengths. The timing of the processes differs in each run.
+//! A seed chooses the order of the faults, their victims and their lengths. The timing of the processes differs in each run. With an even
+//! seed, the repair after a failover is on.
 //!
 //! If `PREVIOUS_INSTANCE` names this test program of the previous release, one of the processes runs that.
 
@@ -16,7 +17,7 @@ use proposer::testing::{Random, for_each_seed};
 
 use self::history::History;
 use self::machine::Machine;
-use self::world::{ACCIDENTS, OPERATIONS, World};
+use self::world::{ACCIDENTS, Fault, OPERATIONS, World};
 use crate::support::{Site, until};
 
 const COMMAND: &str = "cargo test --workspace --test postgres faults::";
@@ -46,16 +47,20 @@ fn commands_apply_once_and_reads_are_linearizable() {
 fn run(site: Site, seed: u64) {
     let mut random = Random::new(seed);
     let (is_encrypted, is_polling) = (random.one_in(2), random.one_in(4));
+    let mut previous = env::var_os("PREVIOUS_INSTANCE").map(Into::into);
+    // Release 0.2.13 waits for nobody, so it may come before the repair.
+    let repairs = seed.is_multiple_of(2) && previous.is_none();
     let setups = [(); 3].map(|()| instance::Setup {
         url: String::new(),
         schema: site.name.clone(),
         is_encrypted,
+        repairs,
     });
     drop(crate::ledger::Ledger::new(setups[0].database_at(&site.url()).create()).unwrap());
-    let mut previous = env::var_os("PREVIOUS_INSTANCE").map(Into::into);
     let mut faults = ACCIDENTS.to_vec();
     // Release 0.2.13 does not withstand those.
     faults.extend(OPERATIONS.iter().filter(|_| previous.is_none()));
+    faults.extend([Fault::LaggingStandby; 4].iter().filter(|_| repairs));
     let machines = &setups.map(|setup| Machine::new(&site, setup, is_polling, previous.take()));
     let (history, has_ended) = (&History::default(), &AtomicBool::new(false));
     let mut world = World {
@@ -63,6 +68,7 @@ fn run(site: Site, seed: u64) {
         machines,
         history,
         random,
+        repairs,
     };
     thread::scope(|scope| {
         let _stop = Stop(has_ended);

@@ -12,6 +12,7 @@ mod logins;
 mod operations;
 mod outages;
 mod releases;
+mod repair;
 mod service;
 mod setup;
 mod slow_limits;

@@ -14,7 +14,8 @@ use tokio::runtime::Runtime;
 use crate::ledger::{Append, Ledger, Tables, Written, add_line, texts, try_write, write};
 use crate::service::get;
 use crate::support::{
-    PASSWORD, PATIENCE, STANDBYS, await_lead, calm, hasty, latest, problems, site, until,
+    PASSWORD, PATIENCE, STANDBYS, await_lead, await_problem, calm, hasty, latest, problems, site,
+    until,
 };
 
 /// After this time, a leader doubts its connection.
@@ -87,16 +88,6 @@ impl Pair {
             });
         }
     }
-}
-
-#[track_caller]
-fn await_problem(store: &Ledger, cause: &str) {
-    until(cause, || {
-        problems(store)
-            .iter()
-            .any(|it| it.contains(cause))
-            .then_some(())
-    });
 }
 
 #[test]

@@ -231,6 +231,16 @@ pub(crate) fn problems(store: &Ledger) -> Vec<String> {
     store.cluster().unwrap().as_instances().unwrap().problems()
 }
 
+#[track_caller]
+pub(crate) fn await_problem(store: &Ledger, cause: &str) {
+    until(cause, || {
+        problems(store)
+            .iter()
+            .any(|it| it.contains(cause))
+            .then_some(())
+    });
+}
+
 /// Returns the texts after a linearizable read.
 #[track_caller]
 pub(crate) fn latest(store: &Ledger) -> Vec<String> {

@@ -25,6 +25,8 @@ struct Seen {
     reads: u64,
     /// The versions that the server has lost.
     lost: Range<u64>,
+    /// While a standby lags, the number of large commands that the limit of the repair still allows.
+    large_left: Option<u32>,
     violations: Vec<String>,
 }
 
@@ -32,9 +34,13 @@ struct Seen {
 #[derive(Clone, Copy, Default)]
 struct Floor {
     version: u64,
+    /// Like `version`, without the reads.
+    acknowledged: u64,
     token: u64,
-    /// Odd from just before a loss until all instances are in the new history. Only then may a read go back.
-    phase: u64,
+    /// Each is odd from just before such a failover until all instances are in the new history. During a loss, a read may go back.
+    losses: u64,
+    /// A repair may still lose a write whose outcome the leader has not learned, although a follower has shown it.
+    repairs: u64,
 }
 
 impl History {
@@ -49,15 +55,28 @@ impl History {
     /// The next epoch begins at least a billion versions after `kept`.
     pub(super) fn begin_loss(&self, kept: u64) {
         let mut seen = self.seen();
-        (seen.lost, seen.floor.phase) = (kept + 1..kept + 1_000_000_000, 1);
+        seen.lost = kept + 1..kept + 1_000_000_000;
+        seen.floor.losses += 1;
     }
 
-    pub(super) fn end_loss(&self) {
-        self.seen().floor.phase = 2;
+    pub(super) fn begin_lag(&self) {
+        self.seen().large_left = Some(4);
     }
 
-    pub(super) fn is_losing(&self) -> bool {
-        self.seen().floor.phase == 1
+    pub(super) fn begin_repair(&self) {
+        self.seen().floor.repairs += 1;
+    }
+
+    pub(super) fn end_failover(&self) {
+        let mut seen = self.seen();
+        seen.floor.losses = seen.floor.losses.next_multiple_of(2);
+        seen.floor.repairs = seen.floor.repairs.next_multiple_of(2);
+        seen.large_left = None;
+    }
+
+    pub(super) fn is_failing_over(&self) -> bool {
+        let floor = self.seen().floor;
+        floor.losses % 2 == 1 || floor.repairs % 2 == 1
     }
 
     pub(super) fn assert_sound(&self) {
@@ -77,7 +96,8 @@ impl History {
         };
         for count in 0.. {
             let mut text = format!("{name}-{count}");
-            text.extend((name == 0 && count % 16 == 2).then_some(LARGE));
+            let is_large = name == 0 && count % 16 == 2 && self.seen().allow_large();
+            text.extend(is_large.then_some(LARGE));
             let before = self.seen().floor;
             let reply = loop {
                 let reply = machine.ask(&Request::Append(text.clone()));
@@ -137,6 +157,12 @@ impl History {
 }
 
 impl Seen {
+    fn allow_large(&mut self) -> bool {
+        let is_allowed = self.large_left != Some(0);
+        self.large_left = self.large_left.map(|left| left.saturating_sub(1));
+        is_allowed
+    }
+
     fn add_line(&mut self, before: Floor, text: String, reply: &Reply) {
         let &Reply::Appended {
             number,
@@ -162,16 +188,23 @@ impl Seen {
             self.violations
                 .push(format!("`{other}` shares version {version}"));
         }
+        self.floor.acknowledged = self.floor.acknowledged.max(version);
         (self.floor.version, self.floor.token) =
             (self.floor.version.max(version), self.floor.token.max(token));
     }
 
     fn add_read(&mut self, before: Floor, version: u64) {
-        let is_near_loss = before.phase == 1 || before.phase != self.floor.phase;
-        if version < before.version && !is_near_loss {
+        let overlaps = |before: u64, now: u64| before % 2 == 1 || before != now;
+        let least = if overlaps(before.losses, self.floor.losses) {
+            0
+        } else if overlaps(before.repairs, self.floor.repairs) {
+            before.acknowledged
+        } else {
+            before.version
+        };
+        if version < least {
             self.violations.push(format!(
-                "a read has version {version}, after version {}",
-                before.version
+                "a read has version {version}, after version {least}"
             ));
         }
         (self.floor.version, self.reads) = (self.floor.version.max(version), self.reads + 1);

@@ -1,4 +1,4 @@
-//! The faults, and the rules for what follows them: one server, progress, truth, and no false alarm.
+//! The faults, and the rules for what follows them: one server, progress, truth, no false alarm, and no loss that a repair can prevent.
 
 use std::sync::Arc;
 use std::thread;
@@ -24,6 +24,7 @@ pub(super) enum Fault {
     Crash,
     SynchronousStandby,
     OutdatedStandby,
+    LaggingStandby,
     CutOver,
     MissingStandby,
     ConnectionLimit,
@@ -58,6 +59,7 @@ pub(super) struct World<'a> {
     pub(super) machines: &'a [Machine; 3],
     pub(super) history: &'a History,
     pub(super) random: Random,
+    pub(super) repairs: bool,
 }
 
 impl World<'_> {
@@ -69,7 +71,7 @@ impl World<'_> {
             for machine in self.machines {
                 if let Some(why) = machine.failure() {
                     assert!(
-                        why.contains("gone back in time") && self.history.is_losing(),
+                        why.contains("gone back in time") && self.history.is_failing_over(),
                         "{why}"
                     );
                     machine.restart();
@@ -101,9 +103,12 @@ impl World<'_> {
         }
     }
 
+    fn leader(&self) -> usize {
+        (0..3).max_by_key(|at| self.machines[*at].token()).unwrap()
+    }
+
     pub(super) fn inject(&mut self, fault: Fault) {
-        let leader = (0..3).max_by_key(|at| self.machines[*at].token()).unwrap();
-        let victim = &self.machines[(leader + usize::from(self.random.one_in(4))) % 3];
+        let victim = &self.machines[(self.leader() + usize::from(self.random.one_in(4))) % 3];
         match fault {
             Fault::Kill | Fault::Close => {
                 victim.stop(matches!(fault, Fault::Kill));
@@ -141,6 +146,7 @@ impl World<'_> {
                 self.switch_to(standby);
             }
             Fault::OutdatedStandby => self.lose_writes(),
+            Fault::LaggingStandby => self.repair_writes(),
             Fault::CutOver => self.cut_over(),
             Fault::MissingStandby => self.lose_standby(),
             Fault::ConnectionLimit => self.limit_connections(),
@@ -238,11 +244,41 @@ impl World<'_> {
         self.progress();
         self.history.begin_loss(kept.parse().unwrap());
         self.site.server.crash();
-        let has_witnesses = self.random.one_in(2);
+        let has_witnesses = self.random.one_in(2) && !self.repairs;
         let witnesses = self.machines.iter().filter(|_| !has_witnesses);
         witnesses.clone().for_each(|machine| machine.stop(true));
         self.switch_to(standby);
         witnesses.for_each(Machine::restart);
+        self.end_failover();
+    }
+
+    /// The last leader survives, and the lag is within the limits. So no acknowledged write may be lost, and no read may lack one.
+    fn repair_writes(&mut self) {
+        let standby = self.site.server.standby("lagging");
+        self.history.begin_lag();
+        standby.run("pg_ctl", &["promote"]);
+        self.progress();
+        self.history.begin_repair();
+        self.site.server.crash();
+        let leader = self.leader();
+        let [leader, one, other] = [0, 1, 2].map(|at| &self.machines[(leader + at) % 3]);
+        let fresh: Vec<_> = [one, other]
+            .into_iter()
+            .filter(|_| self.random.one_in(2))
+            .collect();
+        for machine in &fresh {
+            machine.stop(true);
+        }
+        leader.proxy.set(Flow::Refused);
+        self.switch_to(standby);
+        fresh.into_iter().for_each(Machine::restart);
+        // The others may come first.
+        thread::sleep(Duration::from_millis(self.random.number() % 800));
+        leader.proxy.set(Flow::Open);
+        self.end_failover();
+    }
+
+    fn end_failover(&self) {
         self.progress();
         for machine in self.machines {
             until("an instance of the new history", || {
@@ -250,7 +286,7 @@ impl World<'_> {
                 machine.read()
             });
         }
-        self.history.end_loss();
+        self.history.end_failover();
     }
 
     fn switch_to(&mut self, server: PostgresServer) {

@@ -1,0 +1,38 @@
+//! The statement that appends rows again after a failover has lost them.
+
+use crate::connection::{Statement, statement};
+use crate::tables::row::{Cursor, StoredRow};
+use crate::tables::sql;
+
+/// Committed rows that the server lacks.
+pub(crate) struct LostRows {
+    /// The term of the head that has shown the loss.
+    pub(crate) seen: i64,
+    /// The newest term that this instance knows of, and its leader.
+    pub(crate) newest: (i64, i64),
+    /// The row before them, which should be the server's last one.
+    pub(crate) base: Cursor,
+    pub(crate) rows: Vec<StoredRow>,
+}
+
+impl LostRows {
+    pub(crate) fn statement(&self) -> Statement {
+        let column = |of: fn(&StoredRow) -> i64| self.rows.iter().map(of).collect::<Vec<_>>();
+        let data: Vec<_> = self.rows.iter().map(|row| row.data.to_vec()).collect();
+        statement!(
+            sql::REPAIR,
+            self.seen,
+            self.newest.0,
+            self.newest.1,
+            self.base.seq,
+            self.base.stamp,
+            column(|row| row.cursor.seq),
+            column(|row| row.cursor.stamp),
+            column(|row| row.cursor.version),
+            column(|row| row.cursor.total),
+            column(|row| row.part),
+            column(|row| row.is_last.into()),
+            data
+        )
+    }
+}

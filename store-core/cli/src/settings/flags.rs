@@ -46,6 +46,9 @@ pub(super) struct Flags {
     #[arg(long, env = variable("DATABASE_PASSWORD_FILE"), value_name = "FILE", global = true, help_heading = POSTGRES)]
     #[arg(value_parser = path(""))]
     pub(super) database_password_file: Option<PathBuf>,
+    /// Write this many seconds of writes again if a failover has lost them. Stop all instances before a deliberate recovery. Default: 0
+    #[arg(long, env = variable("DATABASE_REPAIR_SECONDS"), value_parser = text(""), value_name = "SECONDS", help_heading = POSTGRES)]
+    pub(super) database_repair_seconds: Option<String>,
 
     /// The members, separated by commas. Each is ID=HOST:PORT
     #[arg(long, env = variable("MEMBERS"), value_delimiter = ',', value_parser = member, global = true, help_heading = MEMBERS)]
@@ -81,6 +84,7 @@ impl Flags {
         }
         for text in [
             &mut self.database_schema,
+            &mut self.database_repair_seconds,
             &mut self.address,
             &mut self.listen_members,
             &mut self.tls_name,

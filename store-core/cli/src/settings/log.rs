@@ -89,6 +89,13 @@ impl StoreSettings {
             ),
             (password, url),
             (file, url),
+            (
+                (
+                    "database-repair-seconds",
+                    self.flags.database_repair_seconds.is_some(),
+                ),
+                url,
+            ),
             (("address", self.flags.address.is_some()), members),
             (
                 ("listen-members", self.flags.listen_members.is_some()),

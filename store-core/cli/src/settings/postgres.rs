@@ -5,9 +5,10 @@ use std::io::{self, Read as _};
 use std::net::ToSocketAddrs as _;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use proposer::{DatabaseProblem, StartError};
-use proposer_postgres::{Database, Postgres, probe};
+use proposer_postgres::{Database, Postgres, PostgresOptions, probe};
 use store_core::offline::dropped_from_first_backup;
 use store_core::{Changes, Schema, Store};
 
@@ -21,6 +22,7 @@ type Log<S> = Arc<Postgres<Changes<S>>>;
 
 /// The tokens of providers have a few kilobytes.
 const PASSWORD_BYTES_MAX: usize = 64 << 10;
+const REPAIR_SECONDS_MAX: u64 = 3_600;
 
 pub(super) fn open<S: Schema>(
     settings: &StoreSettings,
@@ -128,7 +130,7 @@ fn schema<'a>(settings: &'a StoreSettings, url: &str) -> Result<&'a str> {
 }
 
 fn database(settings: &StoreSettings, url: &str, schema: &str) -> Result<Database> {
-    let mut database = Database::new(url, schema)?.options(settings.options.postgres.clone());
+    let mut database = Database::new(url, schema)?.options(options(settings)?);
     if let Some(key) = &settings.options.key {
         database = database.key(key.clone());
     }
@@ -155,6 +157,22 @@ fn database(settings: &StoreSettings, url: &str, schema: &str) -> Result<Databas
             })
         })),
     }
+}
+
+/// The setting overrides the program's option.
+fn options(settings: &StoreSettings) -> Result<PostgresOptions> {
+    let mut options = settings.options.postgres.clone();
+    if let Some(text) = &settings.flags.database_repair_seconds {
+        let seconds = text.parse().ok().filter(|it| *it <= REPAIR_SECONDS_MAX);
+        let seconds = seconds.ok_or_else(|| {
+            format!(
+                "{} is {text:?}; write a whole number of seconds from 0 to {REPAIR_SECONDS_MAX}, without a unit, such as 60",
+                settings.prefix.both("database-repair-seconds")
+            )
+        })?;
+        options.repair_window = (seconds > 0).then(|| Duration::from_secs(seconds));
+    }
+    Ok(options)
 }
 
 /// Returns the content of a file, without the byte order mark and the line break that an editor adds.
@@ -202,5 +220,33 @@ fn have_common_server(one: &[String], other: &[String]) -> bool {
     one.iter().any(|it| other.contains(it)) || {
         let known = addresses(other);
         addresses(one).iter().any(|it| known.contains(it))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args as _, Command, FromArgMatches as _};
+
+    use super::*;
+
+    #[test]
+    fn the_setting_for_the_repair_overrides_the_option() {
+        let window = |value: &str| {
+            let flag = format!("--database-repair-seconds={value}");
+            let matches =
+                StoreSettings::augment_args(Command::new("jobs")).get_matches_from(["jobs", &flag]);
+            let mut own = PostgresOptions::default();
+            own.repair_window = Some(Duration::from_secs(7));
+            let settings = StoreSettings::from_arg_matches(&matches).unwrap();
+            options(&settings.postgres_options(own))
+                .map(|it| it.repair_window.map(|it| it.as_secs()))
+        };
+        for (value, seconds) in [("", Some(7)), ("0", None), ("3600\n", Some(3_600))] {
+            assert_eq!(window(value).unwrap(), seconds);
+        }
+        for value in ["1m", "-1", "3601"] {
+            let error = window(value).unwrap_err().to_string();
+            assert!(error.contains("DATABASE_REPAIR_SECONDS") && error.contains("such as 60"));
+        }
     }
 }

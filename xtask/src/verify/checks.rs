@@ -236,6 +236,7 @@ pub(super) fn postgres_cases() -> Result<Check> {
     let commands = [
         tests(DEBUG, "--lib", "state::tests::"),
         tests(DEBUG, "--test postgres", "fence:: going_back::"),
+        tests(DEBUG, "--test postgres", "repair::"),
         tests(DEBUG, "--test postgres", "operations::"),
     ];
     let commands: Vec<_> = commands.into_iter().collect::<Result<_>>()?;

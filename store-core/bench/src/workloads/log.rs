@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 use postgres::{Client, NoTls};
-use proposer_postgres::Database;
+use proposer_postgres::{Database, PostgresOptions};
 use proposer_testing::PostgresServer;
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Store, WriteTx, schema};
@@ -63,7 +63,12 @@ fn connect(port: u16) -> Result<Client> {
 
 /// Starts an instance with default options.
 fn open(port: u16) -> Result<Store<Tables>> {
-    Ok(Store::new(Database::new(&url(port), "jobs")?.open())?)
+    open_with(port, PostgresOptions::default())
+}
+
+fn open_with(port: u16, options: PostgresOptions) -> Result<Store<Tables>> {
+    let database = Database::new(&url(port), "jobs")?.options(options);
+    Ok(Store::new(database.open())?)
 }
 
 /// Creates the log, with all jobs.

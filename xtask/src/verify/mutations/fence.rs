@@ -72,4 +72,43 @@ pub(super) const BUGS: &[Edit] = &[
         original: "Following::after(self.anchor(),",
         replacement: "Following::after(if BUG { self.cursor() } else { self.anchor() },",
     },
+    Edit {
+        what: "repair: a row is as young as its reading",
+        file: "proposer/postgres/src/state/repair.rs",
+        original: "self.keep(previous, rows, time);",
+        replacement: "self.keep(previous, rows, if BUG { Instant::now() } else { time });",
+    },
+    Edit {
+        what: "repair: a start keeps its rows",
+        file: "proposer/postgres/src/state/repair.rs",
+        original: "complete_at: None,",
+        replacement: "complete_at: BUG.then(Instant::now),",
+    },
+    Edit {
+        what: "repair: the outage counts in the window",
+        file: "proposer/postgres/src/state.rs",
+        original: ".filter(|_| listing.is_in_place)",
+        replacement: ".filter(|_| BUG || listing.is_in_place)",
+    },
+    Edit {
+        what: "repair: nobody waits for the last leader",
+        file: "proposer/postgres/src/state/following.rs",
+        original: "let waits = is_open &&",
+        replacement: "let waits = !BUG && is_open &&",
+    },
+    Edit {
+        what: "repair: the wait spins",
+        file: "proposer/postgres/src/state/following.rs",
+        original: "Error::unavailable(what), now + POLL",
+        replacement: "Error::unavailable(what), if BUG { now } else { now + POLL }",
+    },
+    Edit {
+        what: "repair: a stalled append holds up the last leader",
+        file: "proposer/postgres/src/connection/dialer.rs",
+        original: "start != connection.server_start",
+        replacement: "!BUG && start != connection.server_start",
+    },
+    in_sql!("repair: no epoch follows", "leader = $3" => "leader = $3, server_start = pg_postmaster_start_time(), written_by = pg_current_xact_id()::xid"),
+    in_sql!("repair: the rows follow any row with the right number", "stamp = $5 as is_same" => "$5 <> 0 as is_same"),
+    in_sql!("repair: an election for the former server succeeds", " and $6 = " => " and ($6 or true) >= "),
 ];

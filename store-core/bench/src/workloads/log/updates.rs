@@ -4,22 +4,24 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
+use proposer_postgres::PostgresOptions;
 use proposer_testing::{Flow, PostgresServer, Proxy};
 use store_core::Store;
 use store_service::Commands;
 use tokio::runtime::Runtime;
 
-use super::{JOBS, Run, Tables, any_job, connect, create, open, timed, update};
+use super::{JOBS, Run, Tables, any_job, connect, create, open, open_with, timed, update};
 use crate::table::{print_columns, print_row};
 use crate::worker::median;
 use crate::workloads::ROUNDS;
 use crate::workloads::clients::{Loaded, rate, sharing};
 
-const SYSTEMS: [&str; 4] = [
+const SYSTEMS: [&str; 5] = [
     "`UPDATE`",
     "transaction",
     "the log",
     "the log, with a follower",
+    "the same, with the repair",
 ];
 const TIMES: [&str; 6] = [
     "a round trip to the server",
@@ -55,7 +57,7 @@ pub(in crate::workloads) fn measure(server: &PostgresServer) -> Result<()> {
         let rounds: Vec<Vec<_>> = rounds.collect::<Result<_>>()?;
         for (at, writers) in ["one writer", "64 writers"].into_iter().enumerate() {
             let of = |system: usize| median(rounds.iter().map(|round| round[system][at]).collect());
-            print_row(&format!("{network}, {writers}"), &[0, 1, 2, 3].map(of));
+            print_row(&format!("{network}, {writers}"), &[0, 1, 2, 3, 4].map(of));
         }
     }
 
@@ -77,8 +79,10 @@ pub(in crate::workloads) fn measure(server: &PostgresServer) -> Result<()> {
 
 /// Returns the rates of one writer and of 64.
 fn rates(system: usize, port: u16) -> Result<[f64; 2]> {
-    let stores = (1..system)
-        .map(|_| open(port))
+    let mut options = PostgresOptions::default();
+    options.repair_window = (system == 4).then_some(Duration::from_mins(1));
+    let stores = (1..system.min(3))
+        .map(|_| open_with(port, options.clone()))
         .collect::<Result<Vec<_>>>()?;
     let clients: Loaded = match stores.first().cloned() {
         Some(leader) => sharing(move || update(&leader).map(drop)),

@@ -52,13 +52,32 @@ groups:
         annotations:
           summary: The state has reached 90 % of its quota. Beyond the quota, writes that grow the state are refused.
       - alert: JobsNewHistory
-        # A state has the epoch 0 until its first write.
+        # A state has the epoch 0 until its first write. On PostgreSQL, the next two alerts watch the epochs.
         expr: |
           count(count by (cluster_id) (last_over_time(store_epoch_info{job="jobs"}[1d]))) > 1
           or count(count by (epoch) (last_over_time(store_epoch_info{job="jobs", epoch!="0"}[1d]))) > 1
+          unless on () last_over_time(store_instance_problems{job="jobs"}[1d])
         labels: { severity: critical }
         annotations:
           summary: The service has had more than one cluster or epoch within a day. Unless you have restored or forced it, it may have lost data.
+      - alert: JobsNewEpoch
+        expr: |
+          count(count by (epoch) (last_over_time(store_epoch_info{job="jobs", epoch!="0"}[1h]))) > 1
+          and on () last_over_time(store_instance_problems{job="jobs"}[1h])
+        labels: { severity: info }
+        annotations:
+          summary: The database has restarted or failed over, or the service was restored.
+      - alert: JobsWritesMayBeLost
+        # An instance that has lost writes exits, and each start has a new ID.
+        expr: |
+          count(count by (epoch) (last_over_time(store_epoch_info{job="jobs", epoch!="0"}[15m]))) > 1
+          and count(count by (member) (last_over_time(raft_member_voter{job="jobs"}[15m])))
+            > count(count by (member) (raft_member_voter{job="jobs"}))
+          and on () store_instance_problems{job="jobs"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: An instance has ended near the beginning of an epoch, so the database may have lost writes.
       - alert: JobsMembersDiffer
         expr: max by (member, table) (raft_member_differs{job="jobs"}) == 1
         labels: { severity: critical }

@@ -5,12 +5,13 @@ mod dialer;
 mod keywords;
 mod link;
 mod login;
+mod prepared;
 mod session;
 mod statement;
 mod tls;
 
 pub(crate) use dialer::{Dialer, Reach};
-pub(crate) use link::{Answer, Connection, Listener};
+pub(crate) use link::{Answer, Connection, Listener, notice_closed};
 pub(crate) use login::Target;
 pub(crate) use session::Session;
 pub(crate) use statement::{Statement, statement};

@@ -6,26 +6,28 @@
 //! |---|---|
 //! | `calls` | calls the replica |
 //! | `append` | sends the leader's rows |
+//! | `caller` | lets a blocking caller take the place of this thread for one commit |
 //! | `compact` | decides when the leader saves a checkpoint |
 
 mod append;
+pub(crate) mod caller;
 mod calls;
 mod compact;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Instant;
 
 use proposer::erased::Replica;
 use proposer::{AbortReason, DatabaseProblem, Key};
 use tokio::runtime::Runtime;
-use tokio::time::{timeout, timeout_at};
+use tokio::time::timeout;
 use tokio_postgres::Row;
 
 use self::append::Appender;
 use self::compact::Compactor;
 use crate::checkpoint::Checkpoint;
-use crate::connection::{Reach, Session, Statement, statement};
+use crate::connection::{Reach, Session, Statement, notice_closed, statement};
 use crate::control::{Control, new_runtime};
 use crate::error::{Error, Result};
 use crate::options::millis;
@@ -46,19 +48,25 @@ pub(crate) struct Plan {
     pub(crate) key: Option<Key>,
 }
 
-struct Driver<'a> {
-    shared: &'a Arc<Shared>,
-    runtime: &'a Runtime,
+/// Where the driver is while its thread sleeps.
+pub(crate) type Seat = Mutex<Option<Box<Driver>>>;
+
+pub(crate) struct Driver {
+    shared: Arc<Shared>,
+    runtime: Runtime,
     session: Session,
     replica: Arc<Replica>,
     is_starting: bool,
     appender: Appender,
     compactor: Compactor,
+    /// An error on a caller's thread, which the driver's thread has yet to handle.
+    failure: Option<Error>,
 }
 
 /// Runs an instance from its start to its end. `report` gets the result of the start.
 pub(crate) fn run(
     shared: &Arc<Shared>,
+    seat: &Seat,
     replica: Arc<Replica>,
     plan: Plan,
     report: &mpsc::Sender<Result>,
@@ -69,37 +77,42 @@ pub(crate) fn run(
             Ok(both) => both,
             Err(error) => return drop(report.send(Err(Error::unavailable(error.to_string())))),
         };
-    let mut driver = Driver {
-        shared,
-        runtime: &runtime,
+    let mut driver = Box::new(Driver {
+        shared: Arc::clone(shared),
+        runtime,
         session: Session::new(&shared.dialer, Reach::ChosenServer, None),
         replica,
         is_starting: true,
         appender: Appender::default(),
         compactor: Compactor::new(&shared.target.options),
-    };
-    let started = guarded(|| driver.start(plan, &mut control));
-    _ = report.send(started.clone());
-    let failure = started
-        .clone()
-        .and_then(|()| guarded(|| driver.work()))
-        .err();
+        failure: None,
+    });
+    let mut result = guarded(|| driver.start(plan, &mut control)).map(|()| Some(Instant::now()));
+    let has_started = result.is_ok();
+    _ = report.send(result.clone().map(drop));
+    // It ends after a stop, once all proposals have ended, or with a fatal error.
+    while let Ok(Some(end)) = result {
+        *lock(seat) = Some(driver);
+        shared.turn.sleep_until(end);
+        driver = lock(seat).take().expect("a caller leaves it there");
+        result = guarded(|| driver.work(end));
+    }
+    let failure = result.err();
     let reason = failure.map_or(AbortReason::Stopped, |it| AbortReason::Failed(it.what));
     shared.end(reason.clone());
-    if started.is_ok() && reason != AbortReason::Stopped {
+    if has_started && reason != AbortReason::Stopped {
         tracing::error!("{}: {reason}", shared.target.place());
         _ = catch_unwind(AssertUnwindSafe(|| driver.replica.end(reason.clone())));
     }
     driver.finish(control);
-    runtime.shutdown_background();
 }
 
-fn guarded(work: impl FnOnce() -> Result) -> Result {
+fn guarded<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
     let panicked = |_| Err(Error::incompatible("the log's thread has panicked"));
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(panicked)
 }
 
-impl Driver<'_> {
+impl Driver {
     /// A stop does not wait for this work.
     fn wait_for<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
         self.runtime
@@ -107,11 +120,11 @@ impl Driver<'_> {
     }
 
     fn start(&mut self, Plan { origin, key }: Plan, control: &mut Control) -> Result {
-        let shared = self.shared;
+        let shared = &Arc::clone(&self.shared);
         let target = &*shared.target;
         target.options.check()?;
         let creation = Creation {
-            runtime: self.runtime,
+            runtime: &self.runtime,
             target,
             key: key.as_ref(),
             replica: &*self.replica,
@@ -148,19 +161,21 @@ impl Driver<'_> {
         self.outwait(result).map(drop)
     }
 
-    /// Returns after a stop, once all proposals have ended, or with a fatal error.
-    fn work(&mut self) -> Result {
-        loop {
-            let result = self.run_until_idle();
-            let Some(end) = self.outwait(result)? else {
-                return Ok(());
-            };
-            self.compactor.poll(self.shared, &self.replica);
+    /// Does the work after a sleep until `slept_until`. Returns the time of the next work, or `None` after the end.
+    fn work(&mut self, slept_until: Instant) -> Result<Option<Instant>> {
+        if slept_until <= Instant::now() {
             self.session.close_if_stale();
-            self.runtime.block_on(async {
-                _ = timeout_at(end.into(), self.shared.driver.notified()).await;
-            });
+            self.runtime.block_on(notice_closed());
         }
+        let result = self
+            .failure
+            .take()
+            .map_or_else(|| self.run_until_idle(), Err);
+        let end = self.outwait(result)?;
+        if end.is_some() {
+            self.compactor.poll(&self.shared, &self.replica);
+        }
+        Ok(end)
     }
 
     /// Gives the state an error that passes. Returns a fatal one.
@@ -176,49 +191,57 @@ impl Driver<'_> {
 
     /// Carries out actions until there is none. Returns the time of the next one, or `None` after the end.
     fn run_until_idle(&mut self) -> Result<Option<Instant>> {
-        let shared = self.shared;
         loop {
-            let applied = self.replica.log_position();
-            match shared.decide(|state, now, effects| state.next(applied, now, effects)) {
+            match self.next() {
                 Action::Wait(end) => return Ok(Some(end)),
                 Action::End => return Ok(None),
-                Action::Call(call) => self.call(call)?,
-                Action::Read(cursor) => self.read(cursor)?,
-                Action::List => self.wait_for(shared.send_heartbeat(&self.session))?,
-                Action::Elect { seen, least } => self.elect(seen, least)?,
-                Action::Prepare { term, needs_epoch } => self.prepare(term, needs_epoch)?,
-                Action::Encode(row, entry) => self.appender.encode(shared, &row, entry)?,
-                Action::Append {
-                    rows,
-                    since,
-                    takes_more,
-                } => {
-                    self.runtime.block_on(self.appender.append(
-                        shared,
-                        &self.session,
-                        rows,
-                        since,
-                        takes_more,
-                    ));
-                }
-                Action::Release(term) => {
-                    _ = self.wait_for(self.session.commit(statement!(sql::RELEASE, term)))?;
-                }
-                Action::Repair(lost) => self.repair(&lost)?,
-                Action::Depose(term) => {
-                    self.wait_for(self.session.commit(statement!(
-                        sql::DEPOSE,
-                        term,
-                        shared.seal().service
-                    )))?;
-                }
-                Action::ReportLoss => return Err(self.went_back()),
+                action => self.carry_out(action)?,
             }
         }
     }
 
+    fn next(&self) -> Action {
+        let applied = self.replica.log_position();
+        self.shared
+            .decide(|state, now, effects| state.next(applied, now, effects))
+    }
+
+    fn carry_out(&mut self, action: Action) -> Result {
+        let shared = &self.shared;
+        match action {
+            Action::Wait(_) | Action::End => Ok(()),
+            Action::Call(call) => self.call(call),
+            Action::Read(cursor) => self.read(cursor),
+            Action::List => self.wait_for(shared.send_heartbeat(&self.session)),
+            Action::Elect { seen, least } => self.elect(seen, least),
+            Action::Prepare { term, needs_epoch } => self.prepare(term, needs_epoch),
+            Action::Encode(row, entry) => self.appender.encode(shared, &row, entry),
+            Action::Append {
+                rows,
+                since,
+                takes_more,
+            } => {
+                let append = self
+                    .appender
+                    .append(shared, &self.session, rows, since, takes_more);
+                self.runtime.block_on(append);
+                Ok(())
+            }
+            Action::Release(term) => {
+                let release = statement!(sql::RELEASE, term);
+                self.wait_for(self.session.commit(release)).map(drop)
+            }
+            Action::Repair(lost) => self.repair(&lost),
+            Action::Depose(term) => {
+                let depose = statement!(sql::DEPOSE, term, shared.seal().service);
+                self.wait_for(self.session.commit(depose)).map(drop)
+            }
+            Action::ReportLoss => Err(self.went_back()),
+        }
+    }
+
     fn read(&mut self, cursor: Cursor) -> Result {
-        let shared = self.shared;
+        let shared = &self.shared;
         // A follower that is never idle must notice the end of its checkpoint, too.
         self.compactor.poll(shared, &self.replica);
         let rows = self.wait_for(self.session.repeat(cursor.read(&shared.target)))?;
@@ -233,7 +256,7 @@ impl Driver<'_> {
     }
 
     fn elect(&self, seen: Head, least: i64) -> Result {
-        let shared = self.shared;
+        let shared = &self.shared;
         let formats = (shared.payloads.formats)();
         let elect = statement!(
             sql::ELECT,
@@ -254,7 +277,7 @@ impl Driver<'_> {
     }
 
     fn repair(&self, lost: &LostRows) -> Result {
-        let shared = self.shared;
+        let shared = &self.shared;
         let answer = self.update_head(lost.statement())?;
         let answer = answer.first().ok_or_else(incomplete)?;
         if answer.try_get("has_other_history")? {
@@ -336,7 +359,7 @@ impl Driver<'_> {
 
     /// Lets another instance lead at once, and ends everything that waits.
     fn finish(mut self, control: Control) {
-        let shared = self.shared;
+        let shared = &self.shared;
         let (term, leader) = shared.look(State::newest_term);
         if leader == shared.id {
             let release = self.session.run(statement!(sql::RELEASE, term));
@@ -352,5 +375,6 @@ impl Driver<'_> {
         };
         drop(calls);
         drop(shared.decide(State::clear));
+        self.runtime.shutdown_background();
     }
 }

@@ -27,6 +27,8 @@ pub(crate) struct Error {
 pub(crate) enum Origin {
     /// The server has rolled the statement back, and the connection works.
     Statement,
+    /// Nothing has run, because a pooler has lost a prepared statement. No further one is prepared.
+    LostStatement,
     /// The server has refused a login, or has ended the connection.
     Refusal,
     Timeout,

@@ -12,7 +12,7 @@ use proposer::{
 };
 
 use crate::connection::Target;
-use crate::driver::{self, Plan};
+use crate::driver::{self, Plan, Seat, caller};
 use crate::error::Error;
 use crate::history;
 use crate::shared::{Shared, lock};
@@ -25,6 +25,7 @@ pub(crate) struct Instance {
     /// The start takes it.
     plan: Mutex<Option<Plan>>,
     driver: OnceLock<Joinable>,
+    seat: Arc<Seat>,
 }
 
 pub(crate) fn start_error(place: String, Error { problem, what, .. }: Error) -> StartError {
@@ -43,6 +44,7 @@ impl Instance {
             process: Process::current(),
             plan: Mutex::new(Some(plan)),
             driver: OnceLock::new(),
+            seat: Arc::default(),
         }
     }
 
@@ -54,8 +56,9 @@ impl Instance {
         let mut unused = lock(&self.plan);
         let plan = unused.take().ok_or(StartError::Started)?;
         let shared = Arc::clone(&self.shared);
+        let seat = Arc::clone(&self.seat);
         let thread = threads::builder("postgres-log")
-            .spawn(move || driver::run(&shared, replica, plan, &report));
+            .spawn(move || driver::run(&shared, &seat, replica, plan, &report));
         let spawned = thread.map(|thread| _ = self.driver.set(Joinable::new(thread)));
         drop(unused);
         let spawned =
@@ -70,8 +73,18 @@ impl Instance {
 
     pub(crate) fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
         let size = proposal.payload.encoded_len();
-        self.shared
-            .decide(|state, _, effects| state.propose(proposal, size, effects))
+        let id = proposal.id;
+        self.shared.decide(|state, _, effects| {
+            state.propose(proposal, size, effects)?;
+            if state.is_next(id) && caller::accept_offer(&self.shared, id) {
+                effects.wakes_driver = false;
+            }
+            Ok(())
+        })
+    }
+
+    pub(crate) fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
+        caller::commit(&self.shared, &self.seat, submit);
     }
 
     pub(crate) fn joins_previous(&self, id: ProposalId) -> bool {

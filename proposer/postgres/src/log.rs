@@ -52,6 +52,10 @@ impl<T: Payload> Proposer<T> for Postgres<T> {
         erased::propose(proposal, |proposal| self.instance.propose(proposal))
     }
 
+    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
+        self.instance.commit_on_this_thread(submit);
+    }
+
     fn joins_previous(&self, id: ProposalId) -> bool {
         self.instance.joins_previous(id)
     }

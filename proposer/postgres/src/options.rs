@@ -8,10 +8,8 @@ use crate::error::{Error, Result};
 
 /// The limit of any payload, which is that of a member. It leaves room for the header within the gigabyte that a follower collects.
 pub(crate) const STATE_BYTES_MAX: usize = (1 << 30) - (1 << 20);
-/// How often an instance looks for news that no notification has announced.
+/// How often a busy instance looks for news that no notification has announced.
 pub(crate) const POLL: Duration = Duration::from_millis(100);
-/// The shortest pause of an instance without notifications, just after the last news.
-const POLL_MIN: Duration = Duration::from_millis(2);
 const TIME_MIN: Duration = Duration::from_millis(100);
 const TIME_MAX: Duration = Duration::from_hours(1);
 const NAME_BYTES_MAX: usize = 255;
@@ -95,14 +93,6 @@ impl PostgresOptions {
     pub(crate) fn heartbeat(&self) -> Duration {
         (self.lease / 5).min(Duration::from_secs(1))
     }
-}
-
-/// Returns the pause before the next look for news, given the time since the last news.
-pub(crate) fn poll_pause(has_hints: bool, quiet: Duration) -> Duration {
-    if has_hints {
-        return POLL;
-    }
-    (quiet / 8).clamp(POLL_MIN, POLL / 2)
 }
 
 /// Returns the pause after a further failed write.

@@ -1,6 +1,7 @@
 //! What the threads of an instance share. No thread holds two of its locks, or one across a statement or a call of the replica.
 
 pub(crate) mod bulk;
+mod turn;
 
 use std::cell::Cell;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -11,6 +12,7 @@ use proposer::{AbortReason, JournalOptions, LogPosition, LogStats, Tail};
 use tokio::sync::{Notify, watch};
 
 use self::bulk::Bulk;
+use self::turn::Turn;
 use crate::connection::{Dialer, Session, Target};
 use crate::error::Result;
 use crate::mailbox::Mailbox;
@@ -37,8 +39,9 @@ pub(crate) struct Shared {
     pub(crate) mailbox: Mutex<Mailbox>,
     pub(crate) history: Mutex<Tail<AnyPayload>>,
     pub(crate) log_stats: Mutex<LogStats>,
-    /// They wake the driver, and the tasks of the control thread.
-    pub(crate) driver: Notify,
+    pub(crate) turn: Turn,
+    /// They wake the driver while it waits for an append, and the tasks of the control thread.
+    pub(crate) appender: Notify,
     pub(crate) heartbeats: Notify,
     pub(crate) receiver: Notify,
     pub(crate) sender: Notify,
@@ -82,7 +85,8 @@ impl Shared {
             mailbox: Mutex::default(),
             history: Mutex::new(tail(LogPosition::default())),
             log_stats: Mutex::default(),
-            driver: Notify::new(),
+            turn: Turn::default(),
+            appender: Notify::new(),
             heartbeats: Notify::new(),
             receiver: Notify::new(),
             sender: Notify::new(),
@@ -110,15 +114,24 @@ impl Shared {
 
     fn carry_out(&self, effects: Effects) {
         if effects.wakes_driver {
-            self.driver.notify_one();
+            self.wake_driver();
         }
         if effects.needs_heartbeat {
             self.heartbeats.notify_one();
         }
         if effects.has_changed {
             self.leader_changed.notify_all();
-            self.receiver.notify_one();
             self.changed.send_replace(());
+        }
+        if effects.has_changed || effects.has_mail {
+            self.receiver.notify_one();
+        }
+        if effects.lacks_hints {
+            tracing::warn!(
+                "{}: notifications do not reach this instance, so each command waits for polls. If a pooler in transaction mode lies \
+                 between, add `pgbouncer=true` to the URL",
+                self.target.place()
+            );
         }
         if effects.announces
             && self.target.can_listen()
@@ -134,6 +147,11 @@ impl Shared {
         for (confirmation, answer) in effects.answers {
             confirmation.answer(answer);
         }
+    }
+
+    pub(crate) fn wake_driver(&self) {
+        self.appender.notify_one();
+        self.turn.wake_thread();
     }
 
     /// Waits until another instance leads, and returns whether one does.
@@ -161,6 +179,14 @@ impl Shared {
         SERVES.set(self.id);
     }
 
+    /// Marks the calling thread for some work, which must not panic.
+    pub(crate) fn as_own_thread<T>(&self, work: impl FnOnce() -> T) -> T {
+        let before = SERVES.replace(self.id);
+        let result = work();
+        SERVES.set(before);
+        result
+    }
+
     pub(crate) fn is_own_thread(&self) -> bool {
         SERVES.get() == self.id
     }
@@ -181,10 +207,10 @@ impl Shared {
         let sent = Instant::now();
         let heartbeat = self.decide(|state, now, _| state.heartbeat(now));
         let cursor = self.look(State::cursor);
-        let statement = heartbeat.statement(cursor.seq, self.seal().service, &self.target.options);
+        let statement = heartbeat.statement(cursor, self.seal().service, &self.target);
         let listing = async {
             connected?;
-            Listing::of(&session.repeat(statement).await?)
+            Listing::of(&session.repeat(statement).await?, &heartbeat)
         };
         let listing = listing.await;
         if let Ok(listing) = &listing {

@@ -11,6 +11,7 @@
 //! | `repair` | the rows that a failover may lose |
 //! | `roster` | the other instances |
 //! | `health` | what has failed, and what ends each problem |
+//! | `polling` | how often to look for news |
 //! | `reads` | the linearizable reads that wait |
 
 mod action;
@@ -18,6 +19,7 @@ mod following;
 mod health;
 mod leading;
 mod pipeline;
+mod polling;
 mod reads;
 mod repair;
 mod roster;
@@ -26,7 +28,7 @@ mod tests;
 
 use std::collections::VecDeque;
 use std::sync::mpsc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use proposer::erased::PayloadType;
 use proposer::{AbortReason, ClusterStats, Confirmation, LogPosition, Peer, RequestError, Term};
@@ -37,6 +39,7 @@ use self::health::Health;
 pub(crate) use self::health::Mail;
 pub(crate) use self::leading::Appended;
 use self::leading::Leading;
+use self::polling::Polling;
 use self::reads::{Mark, Reads};
 use self::repair::Repair;
 use self::roster::Roster;
@@ -68,11 +71,9 @@ pub(crate) enum Intent {
     Raise(Term, Confirmation),
 }
 
-#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct State {
     options: PostgresOptions,
-    /// Whether notifications announce the news.
-    has_hints: bool,
+    polling: Polling,
     role: Role,
     told: Told,
     intent: Option<Intent>,
@@ -103,12 +104,12 @@ impl State {
         id: i64,
         options: &PostgresOptions,
         payloads: PayloadType,
-        has_hints: bool,
+        listens: bool,
         now: Instant,
     ) -> Self {
         Self {
             options: options.clone(),
-            has_hints,
+            polling: Polling::new(listens, options),
             role: Role::Following(Following::after(Cursor::default(), NO_LEADER, now)),
             told: Told::Follows(None),
             intent: None,
@@ -139,7 +140,7 @@ impl State {
         now: Instant,
         effects: &mut Effects,
     ) -> Action {
-        self.health.end_call();
+        self.end_call();
         loop {
             if let Some(call) = self.calls.pop_front() {
                 self.health.begin_call(call.bytes(), now);
@@ -168,12 +169,17 @@ impl State {
     pub(crate) fn read(&mut self, batch: Batch, now: Instant, effects: &mut Effects) -> Result {
         self.observe(batch.head.term, batch.head.leader, effects);
         match self.role {
-            Role::Following(_) => self.read_as_follower(batch, now),
+            Role::Following(_) => self.read_as_follower(batch, now, effects),
             Role::Leading(_) => {
                 self.read_as_leader(&batch.head, now, effects);
                 Ok(())
             }
         }
+    }
+
+    /// Notes that no call of the replica runs.
+    pub(crate) const fn end_call(&mut self) {
+        self.health.end_call();
     }
 
     /// Gives the running call of the replica the time for this many further bytes.
@@ -298,21 +304,30 @@ impl State {
         effects: &mut Effects,
     ) {
         self.health.heartbeat = listing.as_ref().err().cloned();
-        let Ok(listing) = listing else { return };
+        let Ok(listing) = listing else {
+            return self.polling.note_outage(now);
+        };
+        let is_new_head =
+            !listing.is_in_place || (listing.term, listing.leader) != self.newest_term();
         self.observe(listing.term, listing.leader, effects);
-        if let Some(repair) = self.repair.as_mut().filter(|_| listing.is_in_place) {
-            repair.expire(sent);
+        if let Some(repair) = &mut self.repair {
+            repair.note_listing(&listing, sent);
         }
-        if let Role::Leading(leading) = &mut self.role {
-            if listing.is_in_place && listing.term == leading.term {
+        let has_news = match &mut self.role {
+            Role::Leading(leading) if listing.is_in_place && listing.term == leading.term => {
                 leading.held_until = leading.held_until.max(sent + self.options.lease);
-                if let Some(repair) = self.repair.as_mut().filter(|_| leading.pipeline.is_idle()) {
-                    repair.note_complete(sent);
-                }
-            } else {
-                self.hear_news(effects);
+                false
             }
+            Role::Leading(_) => true,
+            // A candidate's own heartbeat must not begin a round at once, because each round may end in another.
+            Role::Following(following) => {
+                !following.is_listing() && (is_new_head || !listing.is_at_end)
+            }
+        };
+        if has_news {
+            self.hear_news(effects);
         }
+        effects.has_mail = listing.has_mail;
         self.roster.list(listing, sent, now);
         self.publish(now, effects);
     }
@@ -320,6 +335,20 @@ impl State {
     pub(crate) const fn hear_news(&mut self, effects: &mut Effects) {
         self.has_news = true;
         effects.wakes_driver = true;
+    }
+
+    pub(crate) const fn note_hint(&mut self, now: Instant) {
+        self.polling.note_hint(now);
+    }
+
+    /// Notes rows or messages that were not there at `since`.
+    pub(crate) fn note_work(&mut self, since: Instant, now: Instant, effects: &mut Effects) {
+        effects.lacks_hints |= self.polling.note_work(since, now);
+    }
+
+    /// Returns the pause before the next look for mail, given the time since the last message.
+    pub(crate) fn mail_pause(&self, quiet: Duration) -> Duration {
+        self.polling.pause(quiet, self.health.heartbeat.is_none())
     }
 
     /// Takes the result of a statement for the mail.

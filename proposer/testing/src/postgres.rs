@@ -236,10 +236,10 @@ impl PostgresServer {
         standby
     }
 
-    /// Starts pgbouncer in transaction mode, for a role with its password. Without the program, it reports a [`skip`].
+    /// Starts pgbouncer in transaction mode, for a role with its password, with a pool of this size. Without the program, it reports a [`skip`].
     #[must_use]
     #[track_caller]
-    pub fn pooler(&self, role: &str, password: &str) -> Option<Pooler> {
+    pub fn pooler(&self, role: &str, password: &str, size: usize) -> Option<Pooler> {
         let Some(program) = find("pgbouncer", ["/usr/sbin".into()]) else {
             skip(Need::PGBOUNCER);
             return None;
@@ -249,8 +249,8 @@ impl PostgresServer {
         self.write(&users, &format!("\"{role}\" \"{password}\"\n"));
         let text = format!(
             "[databases]\n* = host=127.0.0.1 port={server}\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n\
-             auth_type = scram-sha-256\nauth_file = {users}\npool_mode = transaction\ndefault_pool_size = 3\nserver_round_robin = 1\n\
-             admin_users = {role}\n"
+             auth_type = scram-sha-256\nauth_file = {users}\npool_mode = transaction\ndefault_pool_size = {size}\nserver_round_robin = 1\n\
+             admin_users = {role}\nserver_login_retry = 1\n"
         );
         self.write(&settings, &text);
         let mut command = self.as_owner("sh".as_ref());

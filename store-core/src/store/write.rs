@@ -44,7 +44,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// If called inside a transaction of the same store. If the closure panics, the store is unchanged.
     ///
     /// # Blocking
-    /// Blocks until the log has committed the transaction. An idle `Journal` commits it on this thread.
+    /// Blocks until the log has committed the transaction. An idle `Journal`, or log in PostgreSQL, commits it on this thread.
     pub fn update<T, E>(
         &self,
         mut transaction: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,

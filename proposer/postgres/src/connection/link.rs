@@ -1,18 +1,18 @@
 //! One open connection. The server runs its statements in order, and each commits by itself.
 
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock};
 use std::time::{Instant, SystemTime};
 
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::task::AbortHandle;
-use tokio_postgres::error::SqlState;
+use tokio::task::{AbortHandle, yield_now};
 use tokio_postgres::{AsyncMessage, Client, Row, Socket};
 
+use crate::connection::prepared::{MayPrepare, PreparedSet};
 use crate::connection::statement::Statement;
-use crate::error::{Error, Result};
+use crate::error::{Origin, Result};
 
 /// The server's function that waits for a standby. It warns only if that wait is cancelled, and the warning has no code of its own.
 const STANDBY_WAIT: &str = "SyncRepWaitForLSN";
@@ -28,25 +28,11 @@ pub(crate) struct Listener {
     pub(crate) receive: Arc<dyn Fn(&str) + Send + Sync>,
 }
 
-/// Whether a prepared statement is still there at its next use. All connections of an instance share it.
-#[derive(Clone)]
-pub(super) struct MayPrepare(pub(super) Arc<AtomicBool>);
-
-impl MayPrepare {
-    /// These errors mean that a pooler has changed the server's process, which lacks the name, or has it for something else.
-    fn learn_from(&self, error: tokio_postgres::Error) -> Error {
-        let lost = [
-            SqlState::INVALID_SQL_STATEMENT_NAME,
-            SqlState::DUPLICATE_PSTATEMENT,
-            SqlState::PROTOCOL_VIOLATION,
-        ];
-        if error.code().is_some_and(|code| lost.contains(code)) && self.0.swap(false, Relaxed) {
-            tracing::warn!(
-                "a pooler has lost a prepared statement, so this instance prepares no more; add `pgbouncer=true` to the URL"
-            );
-        }
-        error.into()
-    }
+/// Lets the connections of the current runtime see what has happened while no thread ran it, such as that the server has closed one.
+pub(crate) async fn notice_closed() {
+    // The runtime first polls the sockets, and then their tasks.
+    yield_now().await;
+    yield_now().await;
 }
 
 /// Dropping it closes the socket. That cancels nothing: the server still finishes a commit.
@@ -54,8 +40,7 @@ pub(crate) struct Connection {
     client: Arc<Client>,
     quoted_schema: String,
     has_warning: Arc<AtomicBool>,
-    prepared: OnceLock<(&'static str, tokio_postgres::Statement)>,
-    may_prepare: MayPrepare,
+    prepared: PreparedSet,
     /// It moves the bytes, and owns the socket.
     pub(super) task: AbortHandle,
     is_retired: AtomicBool,
@@ -98,8 +83,7 @@ impl Connection {
             client: Arc::new(client),
             quoted_schema: quoted_schema.to_owned(),
             has_warning,
-            prepared: OnceLock::new(),
-            may_prepare: may_prepare.clone(),
+            prepared: PreparedSet::new(may_prepare),
             task: task.abort_handle(),
             is_retired: AtomicBool::new(false),
             opened: Instant::now(),
@@ -123,42 +107,32 @@ impl Connection {
         self.task.abort();
     }
 
-    /// Lets the server keep one statement, which saves a quarter of a commit's time.
-    ///
-    /// Behind an undeclared pooler, its name may belong to another client's statement. So this is only for the append: no foreign statement
-    /// takes its eleven parameters, and one of them names the schema.
+    /// Lets the server keep a frequent statement, because planning it takes longer than running it.
     pub(crate) async fn prepare(&self, statement: &Statement) -> Result {
-        if self.prepared.get().is_none() && self.may_prepare.0.load(Relaxed) {
-            let types: Vec<_> = statement
-                .parameters()
-                .into_iter()
-                .map(|(_, of)| of)
-                .collect();
-            let prepared = self
-                .client
-                .prepare_typed(&self.in_schema(statement.sql), &types)
-                .await;
-            let prepared = prepared.map_err(|error| self.may_prepare.learn_from(error))?;
-            self.prepared.get_or_init(|| (statement.sql, prepared));
+        if self.prepared.lacks(statement) {
+            let text = self.in_schema(statement.sql);
+            self.prepared.add(&self.client, statement, &text).await?;
         }
         Ok(())
+    }
+
+    /// Prepares and runs a statement whose order among others does not matter. The caller sets the deadline.
+    pub(super) async fn run(&self, statement: Statement) -> Result<Vec<Row>> {
+        let result = match self.prepare(&statement).await {
+            Ok(()) => self.send(statement.clone()).await,
+            Err(error) => Err(error),
+        };
+        match result {
+            Err(error) if error.origin == Origin::LostStatement => self.send(statement).await,
+            result => result,
+        }
     }
 
     /// Sends the statement when the answer is first polled. The caller sets the deadline.
     pub(crate) fn send(&self, statement: Statement) -> Answer {
         let client = Arc::clone(&self.client);
-        if let Some((_, prepared)) = self.prepared.get().filter(|(sql, _)| *sql == statement.sql) {
-            let prepared = prepared.clone();
-            let may_prepare = self.may_prepare.clone();
-            return Box::pin(async move {
-                let values: Vec<_> = statement
-                    .parameters()
-                    .into_iter()
-                    .map(|(value, _)| value)
-                    .collect();
-                let rows = client.query(&prepared, &values).await;
-                rows.map_err(|error| may_prepare.learn_from(error))
-            });
+        if let Some(prepared) = self.prepared.get(&statement) {
+            return Box::pin(async move { prepared.run(&client, &statement).await });
         }
         let sql = self.in_schema(statement.sql);
         Box::pin(async move { Ok(client.query_typed(&sql, &statement.parameters()).await?) })

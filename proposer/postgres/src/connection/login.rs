@@ -11,7 +11,8 @@ use tokio::time::timeout;
 use tokio_postgres::config::SslMode;
 
 use crate::connection::address::{Address, Host};
-use crate::connection::link::{Connection, Listener, MayPrepare};
+use crate::connection::link::{Connection, Listener};
+use crate::connection::prepared::MayPrepare;
 use crate::connection::statement::statement;
 use crate::error::{Error, Result};
 use crate::options::PostgresOptions;

@@ -38,6 +38,12 @@ impl Session {
         connection.is_usable() && self.dialer.is_current(connection)
     }
 
+    /// Whether the next statement needs no login.
+    pub(crate) fn is_open(&self) -> bool {
+        let open = self.open.try_lock();
+        open.is_ok_and(|open| open.as_ref().is_some_and(|it| self.is_usable(it)))
+    }
+
     /// After an error, no statement of the caller was sent.
     pub(crate) async fn connect(&self) -> Result<Arc<Connection>> {
         let mut open = self.open.lock().await;
@@ -94,7 +100,7 @@ impl Session {
         connection: &Connection,
         statement: Statement,
     ) -> Result<Vec<Row>> {
-        let rows = within(limit, connection.send(statement)).await;
+        let rows = within(limit, Box::pin(connection.run(statement))).await;
         rows.inspect_err(|error| self.note_failure(connection, error))
     }
 
@@ -106,6 +112,7 @@ impl Session {
         match error.origin {
             // The statements behind it would wait in vain.
             Origin::Timeout => connection.close(),
+            Origin::LostStatement => {}
             // A login may lead elsewhere, or bring new settings. But an error that lasts must not cause one for each statement.
             Origin::Statement
                 if connection.opened.elapsed() < self.dialer.target.options.attempt() => {}

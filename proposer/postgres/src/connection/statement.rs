@@ -20,6 +20,7 @@ pub(crate) struct Statement {
     /// Each `@` stands for the quoted name of the schema.
     pub(super) sql: &'static str,
     parameters: Arc<[Parameter]>,
+    pub(super) is_frequent: bool,
 }
 
 pub(crate) struct Parameter(Box<dyn ToSql + Send + Sync>, Type);
@@ -27,7 +28,17 @@ pub(crate) struct Parameter(Box<dyn ToSql + Send + Sync>, Type);
 impl Statement {
     pub(crate) fn new(sql: &'static str, parameters: Vec<Parameter>) -> Self {
         let parameters = parameters.into();
-        Self { sql, parameters }
+        Self {
+            sql,
+            parameters,
+            is_frequent: false,
+        }
+    }
+
+    /// Lets a connection prepare it.
+    pub(crate) const fn frequent(mut self) -> Self {
+        self.is_frequent = true;
+        self
     }
 
     pub(super) fn parameters(&self) -> Vec<(&(dyn ToSql + Sync), Type)> {

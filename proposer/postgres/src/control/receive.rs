@@ -14,7 +14,7 @@ use crate::connection::{Session, statement};
 use crate::control::send::PURPOSE;
 use crate::error::Result;
 use crate::mailbox::{BATCH_BYTES, Message, kind};
-use crate::options::{POLL, millis, poll_pause};
+use crate::options::{POLL, millis};
 use crate::shared::{Shared, lock};
 use crate::state::{Mail, State};
 use crate::tables::row::signed;
@@ -24,16 +24,27 @@ const OTHER_LEADER: &str = "the leader has changed";
 
 pub(super) async fn run(shared: &Arc<Shared>, session: &Session) -> Infallible {
     let mut last_news = Instant::now();
+    // When the last statement has begun that has left no message behind.
+    let mut emptied = last_news;
     loop {
+        let began = Instant::now();
         let result = receive(shared, session).await;
-        shared.decide(|state, now, _| state.note_mail(Mail::Receive, result.as_ref().err(), now));
+        if !matches!(result, Ok(Received::Nothing)) {
+            last_news = Instant::now();
+        }
+        let pause = shared.decide(|state, now, effects| {
+            state.note_mail(Mail::Receive, result.as_ref().err(), now);
+            if matches!(result, Ok(Received::All | Received::Part)) {
+                state.note_work(emptied, now, effects);
+            }
+            state.mail_pause(now - last_news)
+        });
         match result {
-            Ok(Received::Nothing) => {}
-            Ok(Received::All) => last_news = Instant::now(),
+            Ok(Received::Nothing | Received::All) => emptied = began,
             Ok(Received::Part) => continue,
+            Ok(Received::NoRoom) => {}
             Err(_) => sleep(POLL).await,
         }
-        let pause = poll_pause(shared.target.can_listen(), last_news.elapsed());
         if timeout(pause, shared.receiver.notified()).await.is_ok() {
             last_news = Instant::now();
         }
@@ -45,6 +56,7 @@ enum Received {
     All,
     /// More may be waiting.
     Part,
+    NoRoom,
 }
 
 /// Requests stay in the table while there is no room for their replies.
@@ -52,7 +64,7 @@ async fn receive(shared: &Arc<Shared>, session: &Session) -> Result<Received> {
     retract(shared, session).await?;
     let room = lock(&shared.mailbox).room();
     if room == 0 {
-        return Ok(Received::Nothing);
+        return Ok(Received::NoRoom);
     }
     let age = millis(shared.target.options.timeout);
     let receive = statement!(
@@ -62,7 +74,7 @@ async fn receive(shared: &Arc<Shared>, session: &Session) -> Result<Received> {
         signed(room),
         signed(BATCH_BYTES)
     );
-    let rows = session.run(receive).await?;
+    let rows = session.run(receive.frequent()).await?;
     let mut bytes = 0;
     for row in &rows {
         bytes += deliver(shared, row)?;
@@ -99,18 +111,21 @@ async fn retract(shared: &Shared, session: &Session) -> Result {
 
 /// Any client of the database can send a hint, so it only makes this instance look.
 pub(super) fn take_hint(shared: &Shared, hint: &str) {
-    match hint.parse::<i64>() {
+    let has_news = match hint.parse::<i64>() {
         Ok(recipient) if recipient == shared.id => {
             shared.receiver.notify_one();
             // The caller of a command waits for its transaction next.
-            let has_calls = lock(&shared.mailbox).has_calls();
-            if has_calls {
-                shared.hear_news();
-            }
+            lock(&shared.mailbox).has_calls()
         }
-        Ok(writer) if writer < 0 && writer != -shared.id => shared.hear_news(),
-        _ => {}
-    }
+        Ok(writer) => writer < 0 && writer != -shared.id,
+        Err(_) => false,
+    };
+    shared.decide(|state, now, effects| {
+        state.note_hint(now);
+        if has_news {
+            state.hear_news(effects);
+        }
+    });
 }
 
 fn reply(shared: &Shared, call: i64, result: std::result::Result<Vec<u8>, String>) {

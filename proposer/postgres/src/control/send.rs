@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use proposer::{AbortReason, ForwardError};
+use tokio::task::yield_now;
 use tokio::time::{sleep, timeout_at};
 
 use crate::connection::{Connection, Session, Statement};
@@ -67,6 +68,8 @@ impl Sender {
 
     async fn send_batch(&mut self, has_failed: bool) -> Result {
         let shared = Arc::clone(&self.shared);
+        // The other replies of a group may be ready, too.
+        yield_now().await;
         let connection = self.session.connect().await;
         let (mut batch, has_news, makes_room) = {
             let mut mailbox = lock(&shared.mailbox);
@@ -156,8 +159,8 @@ fn insertion(shared: &Shared, batch: &[Message], hints: Option<Vec<String>>) -> 
         sealed.collect::<Result<Vec<_>>>()?.into(),
     ];
     let Some(hints) = hints else {
-        return Ok(Statement::new(sql::SEND, parameters));
+        return Ok(Statement::new(sql::SEND, parameters).frequent());
     };
     parameters.extend([channel(shared).into(), hints.into()]);
-    Ok(Statement::new(sql::SEND_AND_NOTIFY, parameters))
+    Ok(Statement::new(sql::SEND_AND_NOTIFY, parameters).frequent())
 }

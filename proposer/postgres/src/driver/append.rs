@@ -10,7 +10,7 @@ use futures_util::stream::FuturesOrdered;
 use proposer::erased::Proposal;
 use tokio::time::timeout_at;
 
-use crate::connection::{Answer, Connection, Session, Statement, statement};
+use crate::connection::{Answer, Connection, Session, Statement, notice_closed, statement};
 use crate::error::{Error, Result};
 use crate::options::POLL;
 use crate::shared::{Shared, lock};
@@ -119,6 +119,8 @@ impl Appender {
         let options = &shared.target.options;
         let deadline = since + options.timeout;
         if self.connection.is_none() {
+            // A row that was never sent is aborted, and not unknown.
+            notice_closed().await;
             let late = || {
                 shared
                     .dialer
@@ -150,7 +152,7 @@ impl Appender {
                     return answer.map(|_| None);
                 }
                 Some(answer) = self.answers.next() => answer?,
-                () = shared.driver.notified(), if takes_more => return Ok(None),
+                () = shared.appender.notified(), if takes_more => return Ok(None),
             };
             let is_appended = answer.first().map(|row| row.try_get(0)).transpose()?;
             Ok(Some(match is_appended {

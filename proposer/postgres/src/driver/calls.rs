@@ -13,7 +13,7 @@ use crate::tables::row::proposals_after;
 const UPGRADE: &str =
     "If the leader runs a later release, install that release here, too. Nothing is damaged";
 
-impl Driver<'_> {
+impl Driver {
     pub(super) fn call(&mut self, call: Call) -> Result {
         match call {
             Call::ApplyEntries(entries) => {
@@ -26,7 +26,7 @@ impl Driver<'_> {
             }
             Call::ApplyGroup(group, _) => {
                 self.apply(group)?;
-                self.compactor.poll(self.shared, &self.replica);
+                self.compactor.poll(&self.shared, &self.replica);
             }
             Call::LoadCheckpoint => self.load_checkpoint()?,
             Call::BeginEpoch(term) => self.begin_epoch(term),
@@ -119,7 +119,7 @@ impl Driver<'_> {
     }
 
     pub(super) fn load_checkpoint(&self) -> Result {
-        let shared = self.shared;
+        let shared = &self.shared;
         let checkpoint = self.checkpoint()?;
         let before = self.replica.log_position();
         // The replica also frees its state.

@@ -88,6 +88,10 @@ pub(crate) struct Effects {
     pub(crate) announces: bool,
     /// The other instances have a wrong idea of whether this one could lead.
     pub(crate) needs_heartbeat: bool,
+    /// Messages wait for this instance.
+    pub(crate) has_mail: bool,
+    /// Notifications do not arrive, which is worth one warning.
+    pub(crate) lacks_hints: bool,
     /// The problems to log, if they have changed.
     pub(crate) problems: Option<Vec<String>>,
 }

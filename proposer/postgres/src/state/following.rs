@@ -8,7 +8,7 @@ use proposer::{AbortReason, LogPosition};
 use super::reads::Mark;
 use super::{Action, Call, Effects, Intent, NO_LEADER, Role, State, Told};
 use crate::error::{Error, Result};
-use crate::options::{POLL, poll_pause};
+use crate::options::POLL;
 use crate::tables::lost::LostRows;
 use crate::tables::row::{Batch, Cursor, Head, Reader, missing};
 
@@ -18,7 +18,8 @@ pub(super) struct Following {
     pub(super) refusal: AbortReason,
     step: Step,
     last_news: Instant,
-    next_poll: Instant,
+    /// When the last complete round has begun, and when it has ended.
+    last_round: (Instant, Instant),
     /// After a hand-over, this instance leaves the election to the others until then.
     abstains_until: Instant,
 }
@@ -73,9 +74,13 @@ impl Following {
             refusal,
             step: Step::Idle,
             last_news: now,
-            next_poll: now,
+            last_round: (now, now),
             abstains_until: now,
         }
+    }
+
+    pub(super) const fn is_listing(&self) -> bool {
+        matches!(self.step, Step::Listing(_))
     }
 
     /// Gives up the current step.
@@ -118,9 +123,10 @@ impl State {
         match mem::replace(&mut following.step, Step::Idle) {
             Step::Idle => {
                 let is_asked = self.has_news || !self.reads.is_empty();
-                let due = if is_asked { now } else { following.next_poll }.max(self.reads_at);
+                let due = if is_asked { now } else { self.next_poll(now) }.max(self.reads_at);
                 if now < due || (self.is_starting && !self.has_news) {
-                    return Some(Action::Wait(due));
+                    // The time alone may end the leader's lease.
+                    return Some(Action::Wait(due.min(now + POLL)));
                 }
                 self.begin_round(None, now);
                 None
@@ -161,6 +167,15 @@ impl State {
         }
     }
 
+    fn next_poll(&mut self, now: Instant) -> Instant {
+        let is_calm = self.health.is_able(now)
+            && self.health.heartbeat.is_none()
+            && self.roster.is_working(self.roster.leader, now);
+        let following = self.role.following();
+        let (_, ended) = following.last_round;
+        ended + self.polling.pause(ended - following.last_news, is_calm)
+    }
+
     fn begin_round(&mut self, victory: Option<Victory>, now: Instant) {
         self.has_news = false;
         self.role.following().step = Step::Reading(Round {
@@ -172,7 +187,12 @@ impl State {
         });
     }
 
-    pub(super) fn read_as_follower(&mut self, mut batch: Batch, now: Instant) -> Result {
+    pub(super) fn read_as_follower(
+        &mut self,
+        mut batch: Batch,
+        now: Instant,
+        effects: &mut Effects,
+    ) -> Result {
         if self.told == Told::Leads {
             self.told = Told::Follows(None);
             self.calls.push_back(Call::Follow(None));
@@ -203,6 +223,8 @@ impl State {
                 }
                 if following.reader.cursor != cursor {
                     following.last_news = now;
+                    let (since, _) = following.last_round;
+                    effects.lacks_hints |= !self.is_starting && self.polling.note_work(since, now);
                 }
                 // A later read may have reached a server with fewer rows.
                 round.goal = round.goal.min(head.last_seq);
@@ -281,7 +303,7 @@ impl State {
             };
             return None;
         }
-        following.next_poll = now + poll_pause(self.has_hints, now - following.last_news);
+        following.last_round = (round.began, now);
         if let Some(repair) = &mut self.repair {
             repair.note_complete(round.began);
         }

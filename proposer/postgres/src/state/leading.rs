@@ -322,6 +322,12 @@ impl State {
         Err(Rejected { proposal, reason })
     }
 
+    /// Whether the driver's next action is to append this proposal.
+    pub(crate) fn is_next(&self, id: ProposalId) -> bool {
+        matches!(&self.role, Role::Leading(leading) if leading.phase == Phase::Open && leading.pipeline.is_next(id))
+            && self.calls.is_empty()
+    }
+
     pub(crate) fn joins_previous(&self, id: ProposalId) -> bool {
         matches!(&self.role, Role::Leading(leading) if leading.pipeline.joins_previous(id))
     }

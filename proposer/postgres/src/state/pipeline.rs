@@ -195,9 +195,10 @@ impl Pipeline {
         Some(Action::Encode(row, entry))
     }
 
-    /// Whether all its rows are confirmed.
-    pub(super) fn is_idle(&self) -> bool {
-        self.rows.is_empty()
+    /// Whether all proposals before this one are committed, and it has no row yet.
+    pub(super) fn is_next(&self, id: ProposalId) -> bool {
+        let oldest = self.queue.front().and_then(|it| it.proposals.first());
+        self.rows.is_empty() && self.splitting.is_none() && oldest.is_some_and(|it| it.id == id)
     }
 
     /// Removes the oldest row, which is committed.

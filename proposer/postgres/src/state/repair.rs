@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use crate::options::PostgresOptions;
+use crate::tables::listing::Listing;
 use crate::tables::lost::LostRows;
 use crate::tables::row::{Cursor, Head, READ_BYTES, StoredRow};
 
@@ -44,6 +45,16 @@ impl Repair {
         self.complete_at = self.complete_at.max(Some(time));
     }
 
+    /// Takes the answer to a heartbeat that was sent at this time.
+    pub(super) fn note_listing(&mut self, listing: &Listing, sent: Instant) {
+        if listing.is_at_end {
+            self.note_complete(sent);
+        }
+        if listing.is_in_place {
+            self.expire(sent);
+        }
+    }
+
     /// Keeps the rows after `previous` that a follower has read. They may be as old as its last complete round.
     pub(super) fn keep_read(&mut self, previous: Cursor, rows: Vec<StoredRow>) {
         if let Some(time) = self.complete_at.filter(|_| !rows.is_empty()) {
@@ -73,7 +84,7 @@ impl Repair {
     }
 
     /// Drops the rows beyond the limits, given a time at which the server still had them. So an outage does not count, however long it is.
-    pub(super) fn expire(&mut self, time: Instant) {
+    fn expire(&mut self, time: Instant) {
         let total = self.last().total;
         while let Some((since, row)) = self.kept.front()
             && (*since + self.window < time || total - self.base.total > KEPT_BYTES_MAX)

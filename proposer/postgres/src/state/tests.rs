@@ -1,5 +1,6 @@
 //! The rules of the state, with scripted answers and times.
 
+mod polling;
 mod repair;
 
 use std::time::Duration;
@@ -119,6 +120,7 @@ impl Script {
             leader: self.head.1,
             is_in_place: self.standby_rows.is_none(),
             is_settled: true,
+            is_at_end: self.standby_rows.is_none(),
             others: vec![other],
             ..Listing::default()
         };

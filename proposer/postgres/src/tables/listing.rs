@@ -5,9 +5,10 @@ use std::time::{Duration, SystemTime};
 use proposer::DatabaseProblem;
 use tokio_postgres::Row;
 
-use crate::connection::{Statement, statement};
+use crate::connection::{Statement, Target, statement};
 use crate::error::{Error, Result};
-use crate::options::{PostgresOptions, millis};
+use crate::options::millis;
+use crate::tables::row::Cursor;
 use crate::tables::sql;
 
 /// What an instance says about itself.
@@ -31,6 +32,7 @@ pub(crate) struct Listed {
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Listing {
     pub(crate) term: i64,
     pub(crate) leader: i64,
@@ -38,6 +40,9 @@ pub(crate) struct Listing {
     /// The formats of the last leader.
     pub(crate) leader_formats: Vec<u8>,
     pub(crate) own_lag: i64,
+    /// Whether the log ends with the newest row that this instance has.
+    pub(crate) is_at_end: bool,
+    pub(crate) has_mail: bool,
     /// Whether this instance has been in contact for a whole lease, so that all others have had the time to report.
     pub(crate) is_settled: bool,
     pub(crate) others: Vec<Listed>,
@@ -47,27 +52,32 @@ pub(crate) struct Listing {
 }
 
 impl Heartbeat {
-    /// `seq` is the newest row that the instance has.
-    pub(crate) fn statement(self, seq: i64, service: i64, options: &PostgresOptions) -> Statement {
+    /// `cursor` is the newest row that the instance has.
+    pub(crate) fn statement(&self, cursor: Cursor, service: i64, target: &Target) -> Statement {
+        let options = &target.options;
         // After two missed heartbeats, the lease of an instance with the same outage may have ended.
         let gap_max = options.heartbeat() * 5 / 2;
         statement!(
             sql::HEARTBEAT,
             self.id,
-            self.name,
-            self.formats,
-            self.reads,
+            self.name.clone(),
+            self.formats.clone(),
+            self.reads.clone(),
             self.is_able,
-            seq,
+            cursor.seq,
             millis(options.lease),
             service,
-            millis(gap_max)
+            millis(gap_max),
+            target.quoted_schema.clone(),
+            cursor.stamp,
+            millis(options.timeout)
         )
+        .frequent()
     }
 }
 
 impl Listing {
-    pub(crate) fn of(rows: &[Row]) -> Result<Self> {
+    pub(crate) fn of(rows: &[Row], own: &Heartbeat) -> Result<Self> {
         let head = rows.first().ok_or_else(|| {
             Error::loss(
                 DatabaseProblem::Unavailable,
@@ -75,6 +85,10 @@ impl Listing {
                 "Then check whether somebody has emptied or replaced them",
             )
         })?;
+        let formats = |row: &Row, column| {
+            let other = row.try_get::<_, Option<Vec<u8>>>(column);
+            other.map(|it| it.unwrap_or_else(|| own.formats.clone()))
+        };
         let mut others = Vec::new();
         for row in rows {
             let Some(id) = row.try_get("id")? else { break };
@@ -83,7 +97,7 @@ impl Listing {
                 heartbeat: Heartbeat {
                     id,
                     name: row.try_get("name")?,
-                    formats: row.try_get("formats")?,
+                    formats: formats(row, "formats")?,
                     reads: row.try_get("reads")?,
                     is_able: row.try_get("is_able")?,
                 },
@@ -95,8 +109,10 @@ impl Listing {
             term: head.try_get("term")?,
             leader: head.try_get("leader")?,
             is_in_place: head.try_get("is_in_place")?,
-            leader_formats: head.try_get("leader_formats")?,
+            leader_formats: formats(head, "leader_formats")?,
             own_lag: head.try_get("own_lag")?,
+            is_at_end: head.try_get("is_at_end")?,
+            has_mail: head.try_get("has_mail")?,
             is_settled: head.try_get("is_settled")?,
             others,
             removed_total: head.try_get("removed_total")?,

@@ -66,6 +66,7 @@ impl Cursor {
             self.seq,
             self.total + READ_BYTES
         )
+        .frequent()
     }
 }
 
@@ -135,7 +136,7 @@ impl NewRow {
             self.is_last,
             data
         );
-        Ok((append, stored))
+        Ok((append.frequent(), stored))
     }
 }
 

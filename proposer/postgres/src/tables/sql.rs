@@ -304,19 +304,23 @@ macro_rules! lease_left {
     };
 }
 
-/// Renews the lease of an instance, and returns the head with each other instance that runs.
+/// Renews the lease of an instance, and returns the head with each other instance that runs. It also looks for rows and for mail, so an
+/// idle instance needs little else. Formats that equal the instance's own are left out, because providers bill the bytes.
 pub(crate) const HEARTBEAT: &str = concat!(
-    "with own as (
+    "with log as (select last_seq, own_stamp from @.statehouse_read($10, $6, 0)),
+    own as (
         insert into @.statehouse_instance as prior
-        select $1, $2, $3, $4, $5, greatest(0, (select max(seq) from @.statehouse_log) - $6), $7, now(), now()
+        select $1, $2, $3, $4, $5, greatest(0, (select last_seq from log) - $6), $7, now(), now()
         from @.statehouse_head where service = $8 and ",
     no_flush!(),
     " on conflict (id) do update set reads = excluded.reads, is_able = excluded.is_able, lag = excluded.lag, seen_at = now(),
             joined_at = case when abs(extract(epoch from now() - prior.seen_at)) * 1000 < $9 then least(prior.joined_at, now()) else now() end
         returning lag as own_lag, extract(epoch from now() - joined_at) * 1000 >= lease_ms as is_settled)
-    select own_lag, is_settled, term, leader, head.formats as leader_formats, removed_total, checkpoint_at, ",
+    select own_lag, is_settled, term, leader, nullif(head.formats, $3) as leader_formats, removed_total, checkpoint_at,
+        exists (select from log where last_seq = $6 and own_stamp = $11) as is_at_end,
+        exists (select from @.statehouse_mail where recipient = $1 and sent_at > now() - $12 * interval '1 ms') as has_mail, ",
     in_place!(),
-    " as is_in_place, id, name, other.formats, reads, is_able, lag, ",
+    " as is_in_place, id, name, nullif(other.formats, $3) as formats, reads, is_able, lag, ",
     lease_left!("other"),
     " as left_ms
     from own, @.statehouse_head head left join @.statehouse_instance other on id <> $1 and ",

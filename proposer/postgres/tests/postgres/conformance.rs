@@ -86,7 +86,7 @@ fn three_instances_keep_the_contract() {
 #[test]
 fn three_instances_keep_the_contract_behind_a_pooler() {
     let site = site!();
-    let Some(pooler) = site.server.pooler(&site.name, PASSWORD) else {
+    let Some(pooler) = site.server.pooler(&site.name, PASSWORD, 3) else {
         return;
     };
     for parameters in ["?pgbouncer=true", ""] {

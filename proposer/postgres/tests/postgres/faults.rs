@@ -1,7 +1,7 @@
 //! Three processes and their server, under seeded faults, while clients send commands and read. `cargo xtask verify postgres` repeats it.
 //!
 //! A seed chooses the order of the faults, their victims and their lengths. The timing of the processes differs in each run. With an even
-//! seed, the repair after a failover is on.
+//! seed, the repair after a failover is on. Of eight seeds, two have a pooler that the URL declares, and two have one that it does not.
 //!
 //! If `PREVIOUS_INSTANCE` names this test program of the previous release, one of the processes runs that.
 
@@ -17,7 +17,7 @@ use proposer::testing::{Random, for_each_seed};
 
 use self::history::History;
 use self::machine::Machine;
-use self::world::{ACCIDENTS, Fault, OPERATIONS, World};
+use self::world::{ACCIDENTS, Fault, OPERATIONS, World, pooler_of};
 use crate::support::{Site, until};
 
 const COMMAND: &str = "cargo test --workspace --test postgres faults::";
@@ -46,7 +46,16 @@ fn commands_apply_once_and_reads_are_linearizable() {
 
 fn run(site: Site, seed: u64) {
     let mut random = Random::new(seed);
-    let (is_encrypted, is_polling) = (random.one_in(2), random.one_in(4));
+    let is_encrypted = random.one_in(2);
+    let (is_pooled, is_declared) = (seed % 8 >= 4, seed % 8 >= 6);
+    let mut pooler = None;
+    if is_pooled {
+        let Some(started) = pooler_of(&site) else {
+            return;
+        };
+        pooler = Some(started);
+    }
+    let port = pooler.as_ref().map_or(site.server.port(), |it| it.port);
     let mut previous = env::var_os("PREVIOUS_INSTANCE").map(Into::into);
     // Release 0.2.13 waits for nobody, so it may come before the repair.
     let repairs = seed.is_multiple_of(2) && previous.is_none();
@@ -60,8 +69,11 @@ fn run(site: Site, seed: u64) {
     let mut faults = ACCIDENTS.to_vec();
     // Release 0.2.13 does not withstand those.
     faults.extend(OPERATIONS.iter().filter(|_| previous.is_none()));
+    // A pooler keeps its connections to the server, and has its own messages for a refused one.
+    faults.retain(|it| !(is_pooled && matches!(it, Fault::CutOver | Fault::ConnectionLimit)));
     faults.extend([Fault::LaggingStandby; 4].iter().filter(|_| repairs));
-    let machines = &setups.map(|setup| Machine::new(&site, setup, is_polling, previous.take()));
+    let machines =
+        &setups.map(|setup| Machine::new(&site, setup, port, is_declared, previous.take()));
     let (history, has_ended) = (&History::default(), &AtomicBool::new(false));
     let mut world = World {
         site,
@@ -69,6 +81,7 @@ fn run(site: Site, seed: u64) {
         history,
         random,
         repairs,
+        pooler,
     };
     thread::scope(|scope| {
         let _stop = Stop(has_ended);

@@ -201,7 +201,7 @@ fn the_settings_of_tls_mean_what_they_mean_to_libpq() {
 #[test]
 fn writes_go_on_behind_a_pooler_that_the_url_does_not_declare() {
     let site = site!();
-    let Some(pooler) = site.server.pooler(&site.name, PASSWORD) else {
+    let Some(pooler) = site.server.pooler(&site.name, PASSWORD, 3) else {
         return;
     };
     let database = site.database_at(&site.url_at(pooler.port));

@@ -2,6 +2,7 @@
 #![cfg(unix)]
 
 mod advice;
+mod callers;
 mod checkpoints;
 mod conformance;
 mod faults;

@@ -129,7 +129,7 @@ fn a_read_notices_by_itself_that_its_server_is_read_only() {
 #[test]
 fn all_instances_follow_a_switchover_behind_a_paused_pooler() {
     let site = site!(own_server);
-    let Some(pooler) = site.server.pooler(&site.name, PASSWORD) else {
+    let Some(pooler) = site.server.pooler(&site.name, PASSWORD, 3) else {
         return;
     };
     let standby = site.synchronous_standby();

@@ -86,9 +86,9 @@ pub(super) const BUGS: &[Edit] = &[
     },
     Edit {
         what: "repair: the outage counts in the window",
-        file: "proposer/postgres/src/state.rs",
-        original: ".filter(|_| listing.is_in_place)",
-        replacement: ".filter(|_| BUG || listing.is_in_place)",
+        file: "proposer/postgres/src/state/repair.rs",
+        original: "if listing.is_in_place {",
+        replacement: "if BUG || listing.is_in_place {",
     },
     Edit {
         what: "repair: nobody waits for the last leader",
@@ -111,4 +111,16 @@ pub(super) const BUGS: &[Edit] = &[
     in_sql!("repair: no epoch follows", "leader = $3" => "leader = $3, server_start = pg_postmaster_start_time(), written_by = pg_current_xact_id()::xid"),
     in_sql!("repair: the rows follow any row with the right number", "stamp = $5 as is_same" => "$5 <> 0 as is_same"),
     in_sql!("repair: an election for the former server succeeds", " and $6 = " => " and ($6 or true) >= "),
+    Edit {
+        what: "a prepared statement passes for another one",
+        file: "proposer/postgres/src/connection/prepared.rs",
+        original: "(hash >> (2 * at)) & 3",
+        replacement: "if BUG { 0 } else { (hash >> (2 * at)) & 3 }",
+    },
+    Edit {
+        what: "an idle follower ignores the news in a heartbeat",
+        file: "proposer/postgres/src/state.rs",
+        original: "!following.is_listing() &&",
+        replacement: "!BUG && !following.is_listing() &&",
+    },
 ];

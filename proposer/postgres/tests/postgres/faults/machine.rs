@@ -41,14 +41,15 @@ impl Machine {
     pub(super) fn new(
         site: &Site,
         mut setup: Setup,
-        is_polling: bool,
+        port: u16,
+        declares_pooler: bool,
         previous: Option<PathBuf>,
     ) -> Self {
-        let (proxy, _) = site.proxied();
+        let proxy = Proxy::new(port, Duration::ZERO);
         let (spare, _) = site.proxied();
         spare.set(Flow::Refused);
         setup.url = format!(
-            "{}?pgbouncer={is_polling}",
+            "{}?pgbouncer={declares_pooler}",
             site.url_of([proxy.port(), spare.port()])
         );
         let machine = Self {

@@ -5,14 +5,14 @@ use std::thread;
 use std::time::Duration;
 
 use proposer::testing::Random;
-use proposer_testing::{Flow, PostgresServer};
+use proposer_testing::{Flow, Pooler, PostgresServer};
 use rustix::process::Signal;
 
 use super::CLIENTS;
 use super::history::History;
 use super::instance::Request;
 use super::machine::Machine;
-use crate::support::{STANDBYS, Site, until};
+use crate::support::{PASSWORD, STANDBYS, Site, until};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Fault {
@@ -60,6 +60,13 @@ pub(super) struct World<'a> {
     pub(super) history: &'a History,
     pub(super) random: Random,
     pub(super) repairs: bool,
+    /// That of the current server, if the instances use one.
+    pub(super) pooler: Option<Pooler>,
+}
+
+/// Stalled commits must not take the whole pool.
+pub(super) fn pooler_of(site: &Site) -> Option<Pooler> {
+    site.server.pooler(&site.name, PASSWORD, 60)
 }
 
 impl World<'_> {
@@ -290,11 +297,17 @@ impl World<'_> {
     }
 
     fn switch_to(&mut self, server: PostgresServer) {
+        // The former server stops only after the switch.
+        let _former = std::mem::replace(&mut self.site.server, Arc::new(server));
+        self.pooler = self.pooler.take().and_then(|_| pooler_of(&self.site));
+        let port = self
+            .pooler
+            .as_ref()
+            .map_or(self.site.server.port(), |it| it.port);
         for machine in self.machines {
-            machine.proxy.switch_to(server.port());
+            machine.proxy.switch_to(port);
             machine.spare.cut();
         }
-        self.site.server = Arc::new(server);
     }
 }
 

@@ -69,7 +69,7 @@ pub(crate) fn compare(names: &[&str]) -> Result<()> {
         match *name {
             "queries" => queries::compare()?,
             "life" => life::measure()?,
-            "log" => log::with_server(log::updates::measure)?,
+            "log" => log::with_server(log::measure)?,
             "log-pods" => log::with_server(log::pods::measure)?,
             "log-vacuum" => log::with_server(log::vacuum::measure)?,
             "pods" => compare_writes(

@@ -1,15 +1,18 @@
 //! Measures the log in PostgreSQL. The server listens on a port of the loopback interface, and shares the processors with its clients.
 
+mod commands;
+mod idle;
 pub(super) mod pods;
-pub(super) mod updates;
+mod updates;
 pub(super) mod vacuum;
 
-use std::time::Instant;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use postgres::{Client, NoTls};
 use proposer_postgres::{Database, PostgresOptions};
-use proposer_testing::PostgresServer;
+use proposer_testing::{PostgresServer, Proxy};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Store, WriteTx, schema};
 use store_service::{ExecuteError, Receipt, TypedCommand};
@@ -53,6 +56,27 @@ pub(super) fn with_server(measure: fn(&PostgresServer) -> Result<()>) -> Result<
     })
 }
 
+/// The names of two networks, and the server's port on each.
+type Networks = [(&'static str, u16); 2];
+
+pub(super) fn measure(server: &PostgresServer) -> Result<()> {
+    create(server.port())?;
+    server.sql(&format!(
+        "create table job (id int8 primary key, worker text, note text, runs int8) with (fillfactor = 90);
+        insert into job select n, 'worker-' || n % 1000, repeat('x', 64), 0 from generate_series(0, {JOBS} - 1) n;
+        create index on job (worker)"
+    ));
+    server.sql("vacuum analyze job");
+    let delayed = Proxy::new(server.port(), Duration::from_millis(2));
+    let networks = [
+        ("loopback", server.port()),
+        ("a round trip of 2 ms", delayed.port()),
+    ];
+    updates::measure(networks)?;
+    commands::measure(server, networks)?;
+    idle::measure(server.port())
+}
+
 fn url(port: u16) -> String {
     format!("postgres://postgres:bench@127.0.0.1:{port}/postgres")
 }
@@ -74,17 +98,30 @@ fn open_with(port: u16, options: PostgresOptions) -> Result<Store<Tables>> {
 /// Creates the log, with all jobs.
 fn create(port: u16) -> Result<()> {
     let store = Store::<Tables>::new(Database::new(&url(port), "jobs")?.create())?;
-    let job = |id| Job {
+    for first in (0..JOBS).step_by(200) {
+        store.update(|tx| (first..first + 200).try_for_each(|id| tx.create(job(id)).map(drop)))?;
+    }
+    Ok(())
+}
+
+fn job(id: i64) -> Job {
+    Job {
         id,
         meta: Meta::default(),
         worker: format!("worker-{}", id % 1_000),
         note: "x".repeat(64),
         runs: 0,
-    };
-    for first in (0..JOBS).step_by(200) {
-        store.update(|tx| (first..first + 200).try_for_each(|id| tx.create(job(id)).map(drop)))?;
     }
-    Ok(())
+}
+
+/// A leader sends notifications only once it knows of its follower.
+fn await_each_other(leader: &Store<Tables>) {
+    while leader
+        .cluster()
+        .is_some_and(|it| it.stats().members.len() < 2)
+    {
+        thread::sleep(Duration::from_millis(10));
+    }
 }
 
 fn any_job() -> i64 {

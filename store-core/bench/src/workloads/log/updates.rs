@@ -1,16 +1,17 @@
 //! Durable updates on the log, beside updates of a plain table in the same server; and the times that a follower adds.
 
-use std::thread;
 use std::time::Duration;
 
-use anyhow::Result;
-use proposer_postgres::PostgresOptions;
-use proposer_testing::{Flow, PostgresServer, Proxy};
+use anyhow::{Result, ensure};
+use proposer_postgres::{Database, PostgresOptions};
+use proposer_testing::{Flow, Proxy};
 use store_core::Store;
 use store_service::Commands;
 use tokio::runtime::Runtime;
 
-use super::{JOBS, Run, Tables, any_job, connect, create, open, open_with, timed, update};
+use super::{
+    Networks, Run, Tables, any_job, await_each_other, connect, open, open_with, timed, update, url,
+};
 use crate::table::{print_columns, print_row};
 use crate::worker::median;
 use crate::workloads::ROUNDS;
@@ -32,33 +33,35 @@ const TIMES: [&str; 6] = [
     "the pause after the leader is lost, with a lease of 5 s",
 ];
 const SAMPLES: usize = 200;
+const ROW_BYTES: usize = 220;
 
-pub(in crate::workloads) fn measure(server: &PostgresServer) -> Result<()> {
-    create(server.port())?;
-    server.sql(&format!(
-        "create table job (id int8 primary key, worker text, note text, runs int8) with (fillfactor = 90);
-        insert into job select n, 'worker-' || n % 1000, repeat('x', 64), 0 from generate_series(0, {JOBS} - 1) n;
-        create index on job (worker)"
-    ));
-    server.sql("vacuum analyze job");
-    let delayed = Proxy::new(server.port(), Duration::from_millis(2));
-    let ports = [
-        ("loopback", server.port()),
-        ("a round trip of 2 ms", delayed.port()),
-    ];
-
+pub(super) fn measure(ports: Networks) -> Result<()> {
     print_columns("durable updates a second", &SYSTEMS);
+    let mut bare = Vec::new();
     for (network, port) in ports {
-        let rounds = (0..ROUNDS).map(|_| {
-            (0..SYSTEMS.len())
-                .map(|system| rates(system, port))
-                .collect()
-        });
-        let rounds: Vec<Vec<_>> = rounds.collect::<Result<_>>()?;
-        for (at, writers) in ["one writer", "64 writers"].into_iter().enumerate() {
-            let of = |system: usize| median(rounds.iter().map(|round| round[system][at]).collect());
-            print_row(&format!("{network}, {writers}"), &[0, 1, 2, 3, 4].map(of));
+        let mut rounds = Vec::new();
+        let mut appends = Vec::new();
+        for _ in 0..ROUNDS {
+            let round = (0..SYSTEMS.len()).map(|system| rates(system, port));
+            rounds.push(round.collect::<Result<Vec<_>>>()?);
+            appends.push(rate(&bare_appends(port), 1)?);
         }
+        let of =
+            |system: usize, at: usize| median(rounds.iter().map(|it| it[system][at]).collect());
+        for (at, writers) in ["one writer", "64 writers"].into_iter().enumerate() {
+            print_row(
+                &format!("{network}, {writers}"),
+                &[0, 1, 2, 3, 4].map(|it| of(it, at)),
+            );
+        }
+        bare.push((network, median(appends), of(2, 0)));
+    }
+    print_columns(
+        "one writer, a second",
+        &["the bare statement", "the log", "its ratio"],
+    );
+    for (network, statement, log) in bare {
+        print_row(network, &[statement, log, log / statement]);
     }
 
     let mut columns = Vec::new();
@@ -102,6 +105,30 @@ fn blind_updates(port: u16) -> Loaded {
     })
 }
 
+/// The log's own statement, with a row of the same size, is the most that one writer can reach.
+fn bare_appends(port: u16) -> Loaded {
+    Box::new(move || {
+        let mut db = connect(port)?;
+        db.batch_execute("drop schema if exists bare cascade")?;
+        Store::<Tables>::new(Database::new(&url(port), "bare")?.create())?.close();
+        let last = db.query_one(
+            "select term, seq, stamp from bare.statehouse_head, bare.statehouse_log order by seq desc limit 1",
+            &[],
+        )?;
+        let (term, mut seq, stamp): (i64, i64, i64) = (last.get(0), last.get(1), last.get(2));
+        let append = db.prepare(
+            "select bare.statehouse_append('bare', true, $1, $2, $3, $2, $3, $3, 0, true, $4)",
+        )?;
+        let data = vec![7_u8; ROW_BYTES];
+        Ok(Box::new(move || {
+            seq += 1;
+            let is_appended: bool = db.query_one(&append, &[&term, &stamp, &seq, &data])?.get(0);
+            ensure!(is_appended, "the log refuses a row");
+            Ok(())
+        }))
+    })
+}
+
 /// A program needs these if its own code decides.
 fn transactions(port: u16) -> Loaded {
     Box::new(move || {
@@ -128,12 +155,7 @@ fn follower_times(port: u16) -> Result<[f64; 6]> {
     let (mut db, runtime, leader, follower) =
         (connect(port)?, Runtime::new()?, open(port)?, open(port)?);
     let commands = runtime.block_on(async { [&leader, &follower].map(Commands::<Run>::new) });
-    while leader
-        .cluster()
-        .is_some_and(|it| it.stats().members.len() < 2)
-    {
-        thread::sleep(Duration::from_millis(10));
-    }
+    await_each_other(&leader);
     let round_trip = sample(&mut || Ok(timed(|| db.batch_execute(""))?))?;
     let read = sample(&mut || Ok(timed(|| follower.view_latest().wait())?))?;
     let lag = sample(&mut || {

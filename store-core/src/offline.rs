@@ -33,6 +33,14 @@ pub fn check_schema<S: Schema>() -> Result<(), String> {
     schema::check::<S>()
 }
 
+/// Returns bytes that identify the indexes and the keys of a query, but not its filters. For `store-inspect`.
+#[must_use]
+pub fn describe_query<O>(query: &Query<O>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    query.plan.describe(&mut bytes);
+    bytes
+}
+
 /// Lets `read` fill an empty replica. Returns its result and the state.
 pub fn load<S: Schema, T>(
     read: impl FnOnce(Arc<dyn Replica<Changes<S>>>) -> T,

@@ -4,16 +4,14 @@ use axum::extract::rejection::{JsonRejection, PathRejection};
 use axum::extract::{DefaultBodyLimit, Path};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::{MethodFilter, on};
+use axum::routing::{MethodFilter, on, post};
 use axum::{Json, Router};
-use serde::Deserialize;
-use store_core::{Kind, Version};
-use store_service::http_forms::{Outcome, PATH, Reply, SINCE};
-use store_service::{Commands, Receipt, RequestId, TypedCommand};
+use serde::{Deserialize, Serialize};
+use store_core::{Committed, Kind, Version};
+use store_service::http_forms::{ASK, BAD_REQUEST, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
+use store_service::{CommandOptions, Commands, Receipt, RequestId, TypedCommand, latest_version};
 
-use crate::error::{
-    BAD_REQUEST, COMMAND_TOO_LARGE, HttpError, UNREADABLE_REPLY, negotiate, wants_json,
-};
+use crate::error::{COMMAND_TOO_LARGE, HttpError, UNREADABLE_REPLY, negotiate, wants_json};
 use crate::output;
 
 /// The body may be this many times as large as the encoded command. In a JSON list, a byte takes up to four.
@@ -30,10 +28,7 @@ pub fn command_route<C: TypedCommand>(commands: Commands<C>) -> Router
 where
     Receipt: Kind<C::Schema>,
 {
-    let max = commands
-        .options()
-        .command_bytes_max
-        .saturating_mul(JSON_FACTOR);
+    let max = body_bytes_max(commands.options());
     let handler = move |path: Result<Path<Parameters>, PathRejection>,
                         headers: HeaderMap,
                         body: Result<Json<C>, JsonRejection>| async move {
@@ -63,11 +58,50 @@ where
     Receipt: Kind<C::Schema>,
 {
     let result = async {
-        let done = commands.send_since(id, command, since(headers)?).await?;
-        let (position, value) = (done.position().to_string(), done.value);
-        reply(serde_json::to_vec(&Reply { value, position }))
+        if headers.get(SINCE).is_some_and(|it| it == ASK) {
+            return Err(HttpError::version_needed(latest_version(commands).await?));
+        }
+        reply(commands.send_since(id, command, since(headers)?).await?)
     };
     negotiate(result.await.into_response(), wants_json(headers))
+}
+
+/// Returns the route for [commands without an ID](crate#commands), `POST /requests`. They leave no receipt, and may run more than once.
+pub fn command_route_without_id<C: TypedCommand>(commands: Commands<C>) -> Router
+where
+    Receipt: Kind<C::Schema>,
+{
+    let max = body_bytes_max(commands.options());
+    let handler = move |headers: HeaderMap, body: Result<Json<C>, JsonRejection>| async move {
+        match body {
+            Ok(command) => serve_command_without_id(&commands, &command, &headers).await,
+            Err(rejection) => negotiate(
+                bad_body(&rejection, max).into_response(),
+                wants_json(&headers),
+            ),
+        }
+    };
+    Router::new().route(
+        PATH_WITHOUT_ID,
+        post(handler).layer(DefaultBodyLimit::max(max)),
+    )
+}
+
+/// Like [`serve_command`], for your own handler of `POST …/requests`.
+pub async fn serve_command_without_id<C: TypedCommand>(
+    commands: &Commands<C>,
+    command: &C,
+    headers: &HeaderMap,
+) -> Response
+where
+    Receipt: Kind<C::Schema>,
+{
+    let result = async { reply(commands.send_without_id(command).await?) };
+    negotiate(result.await.into_response(), wants_json(headers))
+}
+
+const fn body_bytes_max(options: &CommandOptions) -> usize {
+    options.command_bytes_max.saturating_mul(JSON_FACTOR)
 }
 
 fn since(headers: &HeaderMap) -> Result<Option<Version>, HttpError> {
@@ -92,7 +126,13 @@ fn bad_body(rejection: &JsonRejection, max: usize) -> HttpError {
     }
 }
 
-fn reply(json: serde_json::Result<Vec<u8>>) -> Result<Response, HttpError> {
+fn reply(done: Committed<impl Serialize>) -> Result<Response, HttpError> {
+    let position = done.position().to_string();
+    let value = done.value;
+    json_reply(serde_json::to_vec(&Reply { value, position }))
+}
+
+fn json_reply(json: serde_json::Result<Vec<u8>>) -> Result<Response, HttpError> {
     let json = json.map_err(|error| {
         let text = "the command was applied, but its reply has no JSON form";
         tracing::warn!("{text}: {error}");

@@ -9,12 +9,11 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::value::{RawValue, to_raw_value};
-use store_core::{PageError, ViewError};
-use store_service::http_forms::{Outcome, PROBLEM, Problem};
+use store_core::{PageError, Version, ViewError};
+use store_service::http_forms::{BAD_REQUEST, Outcome, PROBLEM, Problem, SINCE};
 use store_service::{COMMAND_BYTES_MAX, CommandError, InvalidRequestId, Refusal};
 
 /// The codes that several errors share. Clients match on all codes, so none may change.
-pub(crate) const BAD_REQUEST: &str = "bad-request";
 pub(crate) const COMMAND_TOO_LARGE: &str = "command-too-large";
 pub(crate) const FAILED: &str = "failed";
 pub(crate) const UNREADABLE_REPLY: &str = "unreadable-reply";
@@ -54,6 +53,15 @@ impl HttpError {
 
     pub(crate) fn bad_request(text: impl fmt::Display) -> Self {
         Self::coded(StatusCode::BAD_REQUEST, BAD_REQUEST, text)
+    }
+
+    /// Returns the answer to a client that has asked for a version.
+    pub(crate) fn version_needed(version: Version) -> Self {
+        let text =
+            format!("the command was not run; send it again with the header `{SINCE}: {version}`");
+        let mut error = Self::coded(StatusCode::PRECONDITION_FAILED, "version-needed", text);
+        error.problem.since = Some(version.get());
+        error.with_outcome(Outcome::NotApplied)
     }
 
     pub(crate) fn unavailable() -> Self {

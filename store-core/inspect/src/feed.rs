@@ -10,6 +10,7 @@ use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::Serialize;
+use store_core::offline::describe_query;
 use store_core::{Kind, Query, Schema, Store};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -17,7 +18,7 @@ use tokio::time::Instant;
 use crate::changes::Stop;
 use crate::encoders::{Encoders, blocking};
 use crate::error::HttpError;
-use crate::mirror::Mirror;
+use crate::mirror::{Mirror, id_suffix};
 use crate::output::{self, Show, json};
 use crate::query::PageRequest;
 
@@ -28,6 +29,7 @@ use crate::query::PageRequest;
 pub struct Feed<O, S: Schema> {
     store: Store<S>,
     show: Arc<Show<O>>,
+    is_mapped: bool,
     revision: Option<u64>,
     stop: Stop,
     encoders: Encoders,
@@ -42,6 +44,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
         Self {
             store: store.clone(),
             show: Arc::new(|object| json(object, object)),
+            is_mapped: false,
             revision: None,
             stop: pending().boxed().shared(),
             encoders: Encoders::new(),
@@ -49,16 +52,19 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
     }
 
     /// Sends what `show` returns in place of each object. The result must depend on the object alone. Clients still see the primary keys.
+    ///
+    /// A stream omits a change that leaves that result equal.
     pub fn map<T: Serialize>(mut self, show: impl Fn(&O) -> T + Send + Sync + 'static) -> Self {
         self.show = Arc::new(move |object| json(object, &show(object)));
+        self.is_mapped = true;
         self
     }
 
     /// Lets a client that reconnects continue after its last event, on any member. By default, it gets the whole result again.
     ///
-    /// `revision` becomes a part of the event IDs, and an ID of another revision gets the whole result. **Change it in each release that may
-    /// answer the same URL differently:** one that changes the query, [`Feed::map`], or the table's fields or format. Do not resume a query
-    /// that depends on more than its URL, such as the time or the client's permissions.
+    /// An event ID has `revision` and a hash of the query's keys, and any other ID gets the whole result. So those keys may depend on the
+    /// caller. **Change the revision in each release that changes a filter, [`Feed::map`], or the table's fields or format.** Do not resume
+    /// if a filter or the map depends on the caller or on the time, because the ID cannot identify a closure.
     pub const fn resumable(mut self, revision: u64) -> Self {
         self.revision = Some(revision);
         self
@@ -86,11 +92,15 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
         let last_id = headers.get("last-event-id");
         let last_id = last_id.and_then(|id| Some(id.to_str().ok()?.to_owned()));
         let ((client, mut events), stop) = (mpsc::channel(1), self.stop.clone());
+        let id_suffix = self
+            .revision
+            .map(|it| id_suffix(it, &describe_query(&query)));
         let mirror = Arc::new(Mirror {
             store: self.store.clone(),
             query,
             show: Arc::clone(&self.show),
-            revision: self.revision,
+            is_mapped: self.is_mapped,
+            id_suffix,
             client: client.clone(),
             began: Instant::now(),
             encoders: self.encoders.clone(),
@@ -125,6 +135,7 @@ impl<O, S: Schema> Clone for Feed<O, S> {
         Self {
             store: self.store.clone(),
             show: Arc::clone(&self.show),
+            is_mapped: self.is_mapped,
             revision: self.revision,
             stop: self.stop.clone(),
             encoders: self.encoders.clone(),

@@ -45,7 +45,9 @@ mod routes;
 
 mod inspector;
 
-pub use command_route::{command_route, serve_command};
+pub use command_route::{
+    command_route, command_route_without_id, serve_command, serve_command_without_id,
+};
 pub use error::{HttpError, problem_details};
 pub use feed::Feed;
 pub use inspector::Inspector;

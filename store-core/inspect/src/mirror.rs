@@ -7,6 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ring::digest::{SHA256, digest};
 use serde::Serialize;
 use serde_json::json;
 use store_core::{
@@ -21,7 +24,7 @@ use crate::encoders::Encoders;
 use crate::error::HttpError;
 use crate::limits::{PAGE_BYTES, ROWS_MAX};
 use crate::output::{Show, one_line};
-use crate::table::key_text;
+use crate::table::KeyText;
 
 /// A portion of the result takes no further object once its JSON has this size.
 const PORTION_BYTES: usize = 128 << 10;
@@ -40,7 +43,10 @@ pub(crate) struct Mirror<O, S: Schema> {
     pub(crate) store: Store<S>,
     pub(crate) query: Query<O>,
     pub(crate) show: Arc<Show<O>>,
-    pub(crate) revision: Option<u64>,
+    /// Whether `show` may hide fields.
+    pub(crate) is_mapped: bool,
+    /// What follows the position in an event ID, if the feed is resumable.
+    pub(crate) id_suffix: Option<String>,
     pub(crate) client: Sender<String>,
     /// When the request arrived.
     pub(crate) began: Instant,
@@ -105,13 +111,17 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
                         source.restart(follow());
                         continue;
                     };
+                    if self.is_mapped && changes.is_empty() {
+                        continue;
+                    }
                     format!(r#""type":"changes","changes":[{changes}]"#)
                 }
             };
             let position = source.position.expect("all these items have a position");
             let id = self
-                .revision
-                .map(|revision| format!("id: {position}/{revision}\n"));
+                .id_suffix
+                .as_ref()
+                .map(|suffix| format!("id: {position}{suffix}\n"));
             let id = id.unwrap_or_default();
             self.send(
                 format!("{id}data: {{{fields},\"position\":\"{position}\"}}\n\n"),
@@ -122,11 +132,9 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         Ok(())
     }
 
-    /// Returns the position in an event ID of this revision.
+    /// Returns the position in an event ID of this revision and query.
     fn position_of(&self, id: &str) -> Option<Position> {
-        id.strip_suffix(&format!("/{}", self.revision?))?
-            .parse()
-            .ok()
+        id.strip_suffix(self.id_suffix.as_ref()?)?.parse().ok()
     }
 
     /// Returns how long the next event may wait.
@@ -170,7 +178,11 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         while list.len() < PORTION_BYTES
             && let Some(object) = rest.page.pop_front()
         {
-            self.add(&mut list, &key_text(object.key()), Some(&object))?;
+            add(
+                &mut list,
+                &KeyText::of(object.key()),
+                Some(&(self.show)(&object)?),
+            );
         }
         Ok((list, rest.page.is_empty() && rest.next.is_none()))
     }
@@ -193,18 +205,21 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
             match change {
                 _ if list.len() > PAGE_BYTES => return Ok(None),
                 ResultChange::Entered(new) => {
-                    self.add(&mut list, &key_text(new.key()), Some(new))?;
+                    add(&mut list, &KeyText::of(new.key()), Some(&(self.show)(new)?));
                 }
                 ResultChange::Changed { old, new } => {
                     // Equal keys can have different texts, such as one instant in two time zones.
-                    let [old_key, new_key] = [old, new].map(|it| key_text(it.key()));
+                    let [old_key, new_key] = [old, new].map(|it| KeyText::of(it.key()));
+                    let json = (self.show)(new)?;
                     if old_key != new_key {
-                        self.add(&mut list, &old_key, None)?;
+                        add(&mut list, &old_key, None);
+                    } else if self.is_mapped && (self.show)(old).is_ok_and(|it| it == json) {
+                        continue;
                     }
-                    self.add(&mut list, &new_key, Some(new))?;
+                    add(&mut list, &new_key, Some(&json));
                 }
                 ResultChange::Left { old, new } => match old.or(new) {
-                    Some(object) => self.add(&mut list, &key_text(object.key()), None)?,
+                    Some(object) => add(&mut list, &KeyText::of(object.key()), None),
                     None => return Ok(None),
                 },
             }
@@ -212,28 +227,42 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         Ok(Some(list))
     }
 
-    /// Adds a put to a list of changes, or a delete if there is no object.
-    fn add(&self, list: &mut String, key: &str, object: Option<&O>) -> Result<(), HttpError> {
-        let comma = if list.is_empty() { "" } else { "," };
-        let key = json!(key).to_string();
-        match object.map(&*self.show).transpose()? {
-            Some(json) => list.extend([
-                comma,
-                r#"{"put":"#,
-                &key,
-                r#","object":"#,
-                &one_line(&json),
-                "}",
-            ]),
-            None => list.extend([comma, r#"{"delete":"#, &key, "}"]),
-        }
-        Ok(())
-    }
-
     async fn send(&self, event: String, patience: Duration) -> Result<(), End> {
         let sent = self.client.send_timeout(event, patience).await;
         sent.map_err(|_| End::Unread)
     }
+}
+
+/// Adds a put to a list of changes, or a delete if there is no object.
+fn add(list: &mut String, key: &KeyText, json: Option<&str>) {
+    let comma = if list.is_empty() { "" } else { "," };
+    let text = json!(key.text).to_string();
+    let Some(json) = json else {
+        return list.extend([comma, r#"{"delete":"#, &text, "}"]);
+    };
+    let mark = if key.is_ambiguous_string() {
+        r#","is_string":true"#
+    } else {
+        ""
+    };
+    list.extend([
+        comma,
+        r#"{"put":"#,
+        &text,
+        mark,
+        r#","object":"#,
+        &one_line(json),
+        "}",
+    ]);
+}
+
+/// Returns the end of the event IDs of a query. `keys` identifies that query.
+pub(crate) fn id_suffix(revision: u64, keys: &[u8]) -> String {
+    let hash = digest(&SHA256, keys);
+    format!(
+        "/{revision}/{}",
+        URL_SAFE_NO_PAD.encode(&hash.as_ref()[..9])
+    )
 }
 
 /// The part of a result that is not sent yet.

@@ -4,7 +4,7 @@ use std::borrow::Borrow as _;
 use std::ops::Bound::{Excluded, Unbounded};
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 use store_core::{Event, Kind, Object, Query, Read as _, Schema, Snapshot, Watch};
 
@@ -99,11 +99,34 @@ pub(crate) fn to_json(value: &(impl Serialize + ?Sized)) -> Value {
 
 /// Returns a string as it is, and any other key as JSON.
 pub(crate) fn key_text<K: Serialize + ?Sized>(key: &K) -> String {
-    match serde_json::to_value(key) {
-        Ok(Value::String(text)) => text,
-        Ok(other) => other.to_string(),
-        // A `Value` holds no number of more than 64 bits, but a text does.
-        Err(_) => serde_json::to_string(key).unwrap_or_else(|_| to_json(key).to_string()),
+    KeyText::of(key).text
+}
+
+#[derive(PartialEq)]
+pub(crate) struct KeyText {
+    pub(crate) text: String,
+    is_string: bool,
+}
+
+impl KeyText {
+    pub(crate) fn of<K: Serialize + ?Sized>(key: &K) -> Self {
+        let (text, is_string) = match serde_json::to_value(key) {
+            Ok(Value::String(text)) => (text, true),
+            Ok(other) => (other.to_string(), false),
+            // A `Value` holds no number of more than 64 bits, but a text does.
+            Err(_) => (
+                serde_json::to_string(key).unwrap_or_else(|_| to_json(key).to_string()),
+                false,
+            ),
+        };
+        Self { text, is_string }
+    }
+
+    /// Whether it is a string such as `80`, whose text a key of another JSON type can have, too.
+    pub(crate) fn is_ambiguous_string(&self) -> bool {
+        self.is_string
+            && !self.text.starts_with('"')
+            && serde_json::from_str::<IgnoredAny>(&self.text).is_ok()
     }
 }
 

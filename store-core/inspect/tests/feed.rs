@@ -193,20 +193,26 @@ async fn a_long_list_of_keys_costs_a_few_keys_for_each_object() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_recorded_event_id_resumes() {
+async fn a_recorded_event_id_resumes_and_one_without_the_query_gets_the_whole_result() {
     let options = StoreOptions {
         clock: Arc::new(|| UNIX_EPOCH + SECOND),
         ..StoreOptions::default()
     };
     let store = Store::with_options(Loopback::new(), options).unwrap();
     (0..2).for_each(|id| put(&store, id..id + 1, ""));
-    let mut client = Client {
-        last_id: "1@1000000000/7".to_owned(),
-        ..Client::default()
-    };
-    client.connect(&Feed::new(&store).resumable(7), shown());
-    assert_eq!(client.read().await, "changes heartbeat");
-    assert_eq!(client.last_id, "2@1000000000/7");
+    for (id, expected) in [
+        ("1@1000000000/7/3mwNdVge-91s", "changes heartbeat"),
+        ("1@1000000000/7", "reset portion complete heartbeat"),
+    ] {
+        let mut client = Client {
+            last_id: id.to_owned(),
+            ..Client::default()
+        };
+        client.connect(&Feed::new(&store).resumable(7), shown());
+        let events = client.read().await;
+        assert_eq!(client.last_id, "2@1000000000/7/3mwNdVge-91s");
+        assert_eq!(events, expected);
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -277,14 +283,14 @@ async fn only_a_small_transaction_is_encoded_on_a_worker() {
     let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
     let worker = thread::current().id();
     client.connect(
-        &Feed::new(&store).map(move |_| thread::current().id() == worker),
+        &Feed::new(&store).map(move |it: &Note| (thread::current().id() == worker, it.text.len())),
         shown(),
     );
     client.read().await;
     for (count, bytes, is_on_worker) in [(900, 1, false), (1, 100_000, false), (2, 100, true)] {
         put(&store, 0..count, &"x".repeat(bytes));
         assert_eq!(client.read().await, "changes heartbeat");
-        assert_eq!(client.objects["0"], is_on_worker);
+        assert_eq!(client.objects["0"][0], is_on_worker);
     }
 }
 

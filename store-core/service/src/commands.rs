@@ -405,6 +405,24 @@ impl<C: TypedCommand> fmt::Debug for Commands<C> {
     }
 }
 
+/// Returns the version of a linearizable read, from which a remote client can count its attempts. For `store-inspect`.
+///
+/// # Errors
+/// Only [`CommandError::Unavailable`].
+#[doc(hidden)]
+pub async fn latest_version<C: TypedCommand>(
+    commands: &Commands<C>,
+) -> Result<Version, CommandError<C::Error>> {
+    let limit = commands.executor.options.timeout;
+    match timeout(limit, commands.executor.store.view_latest()).await {
+        Ok(Ok(view)) => Ok(view.version()),
+        Ok(Err(error)) => Err(CommandError::Unavailable(error.to_string())),
+        Err(_) => Err(CommandError::Unavailable(format!(
+            "no read has succeeded within {limit:?}"
+        ))),
+    }
+}
+
 /// Returns the error for a command that the leader could not take. No retry helps if this release cannot decode it either.
 fn unavailable<C: TypedCommand>(request: &Request, what: String) -> CommandError<C::Error> {
     match decode_value::<C>(&request.command) {

@@ -4,8 +4,14 @@ use serde::{Deserialize, Serialize};
 
 /// A command's request ID follows this.
 pub const PATH: &str = "/requests/";
+/// The path for commands without an ID.
+pub const PATH_WITHOUT_ID: &str = "/requests";
 /// The header with a version from before the first attempt that may have applied a command.
 pub const SINCE: &str = "statehouse-since";
+/// The value of [`SINCE`] with which a client asks for a version. No release runs such a request.
+pub const ASK: &str = "ask";
+/// The code of a malformed request. Release 0.2.13 answers [`ASK`] with it.
+pub const BAD_REQUEST: &str = "bad-request";
 /// The media type of a [`Problem`].
 pub const PROBLEM: &str = "application/problem+json";
 

@@ -104,6 +104,8 @@ pub use clock::TestClock;
 pub use command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, REPLY_BYTES_MAX, TypedCommand};
 pub use command_stats::CommandStats;
 pub use commands::Commands;
+#[doc(hidden)]
+pub use commands::latest_version;
 pub use comparison::compare_members;
 #[doc(hidden)]
 pub use comparison::tracked::{ReachedState, TrackedState};

@@ -85,6 +85,49 @@ impl Plan {
         depth
     }
 
+    /// Appends bytes that differ for any two plans. Event IDs have a hash of them, so a change only costs each client one whole result.
+    pub(crate) fn describe(&self, out: &mut Vec<u8>) {
+        let mut add = |bytes: &[u8]| {
+            out.extend((bytes.len() as u64).to_le_bytes());
+            out.extend(bytes);
+        };
+        let mut add_range = |index: &str, range: &KeyRange| {
+            add(if range.end.is_some() {
+                b"range"
+            } else {
+                b"from"
+            });
+            add(index.as_bytes());
+            for key in [Some(&range.start), range.end.as_ref()]
+                .into_iter()
+                .flatten()
+            {
+                add(key.as_slice());
+            }
+        };
+        match self {
+            Self::Primary(range) => add_range("", range),
+            Self::Range { index, range } => add_range(index, range),
+            Self::All => add(b"all"),
+            Self::Filter => add(b"filter"),
+            Self::Not(plan) => {
+                add(b"not");
+                plan.describe(out);
+            }
+            Self::And(plans) | Self::Or(plans) => {
+                add(if matches!(self, Self::And(_)) {
+                    b"and"
+                } else {
+                    b"or"
+                });
+                add(&(plans.len() as u64).to_le_bytes());
+                for plan in plans {
+                    plan.describe(out);
+                }
+            }
+        }
+    }
+
     /// Returns the operands of a plan that already uses this operator.
     const fn operands(&mut self, operator: Operator) -> Option<&mut VecDeque<Self>> {
         match (self, operator) {

@@ -1,9 +1,13 @@
 //! Sends one request, and reads its answer within a limit. The answer may come from a proxy, so its type counts as well as its status.
 
-use reqwest::header::{ACCEPT, CONTENT_TYPE};
+use std::time::{Duration, SystemTime};
+
+use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER};
 use reqwest::{RequestBuilder, Response};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use store_service::http_forms::{PROBLEM, Problem};
+use tokio::time::timeout;
 
 use crate::client::Client;
 use crate::error::{ClientError, place, printable};
@@ -17,6 +21,13 @@ const REJECTIONS: [u16; 17] = [
 ];
 const TOO_MANY_REQUESTS: u16 = 429;
 
+/// The problem details of another server, such as a gateway. RFC 9457 requires no member.
+#[derive(Deserialize)]
+struct ForeignProblem {
+    title: Option<String>,
+    detail: Option<String>,
+}
+
 /// An attempt that has failed.
 pub(crate) struct Failed {
     pub(crate) error: ClientError,
@@ -24,6 +35,8 @@ pub(crate) struct Failed {
     pub(crate) problem: Option<Box<Problem<Box<RawValue>>>>,
     pub(crate) may_have_run: bool,
     pub(crate) prospect: Prospect,
+    /// How long the server wants no further attempt.
+    pub(crate) retry_after: Duration,
 }
 
 /// What may help after a failure.
@@ -46,6 +59,7 @@ impl From<ClientError> for Failed {
             problem: None,
             may_have_run: true,
             prospect,
+            retry_after: Duration::ZERO,
         }
     }
 }
@@ -61,6 +75,35 @@ impl From<reqwest::Error> for Failed {
 }
 
 impl Client {
+    /// Returns the headers of the user's callback.
+    pub(crate) async fn own_headers(&self, limit: Duration) -> Result<HeaderMap, Failed> {
+        let mut headers = HeaderMap::new();
+        let Some(callback) = &self.1 else {
+            return Ok(headers);
+        };
+        let unsent = |error: ClientError| Failed {
+            may_have_run: false,
+            ..error.into()
+        };
+        let late = |_| Err(std::io::ErrorKind::TimedOut.into());
+        let given = timeout(limit, callback()).await.unwrap_or_else(late);
+        let failed =
+            |error| ClientError::Connection(printable(&format!("cannot get the headers: {error}")));
+        for (name, value) in given.map_err(failed).map_err(unsent)? {
+            // The error leaves out the value, which is a secret.
+            let (Ok(name), Ok(mut value)) =
+                (HeaderName::try_from(name), HeaderValue::try_from(value))
+            else {
+                return Err(unsent(ClientError::Invalid(format!(
+                    "the header {name:?} has a character that HTTP does not allow; remove any line break"
+                ))));
+            };
+            value.set_sensitive(true);
+            headers.append(name, value);
+        }
+        Ok(headers)
+    }
+
     /// Returns the body of a successful answer.
     pub(crate) async fn read_json(&self, request: RequestBuilder) -> Result<Vec<u8>, Failed> {
         let response = self.open(request, JSON).await?;
@@ -88,13 +131,21 @@ impl Client {
         if status == 200 && kind == expected {
             return Ok(response);
         }
+        let retry_after = retry_after(response.headers()).unwrap_or_default();
         let (url, phrase) = (place(response.url()), response.status().canonical_reason());
         let (mut problem, mut detail) = (
             None::<Box<Problem<_>>>,
             phrase.unwrap_or("unknown").to_owned(),
         );
         match &*kind {
-            PROBLEM => problem = serde_json::from_slice(&self.read_body(response).await?).ok(),
+            PROBLEM => {
+                let body = self.read_body(response).await?;
+                problem = serde_json::from_slice(&body).ok();
+                let foreign = serde_json::from_slice::<ForeignProblem>(&body).ok();
+                detail = foreign
+                    .and_then(|it| it.detail.or(it.title))
+                    .unwrap_or(detail);
+            }
             _ if status == 200 => {
                 detail = format!(
                     "its content is `{kind}`, and not `{expected}`; check the path and the proxy"
@@ -117,7 +168,7 @@ impl Client {
             _ => Prospect::AnotherServer,
         };
         let code = problem.as_ref().map(|it| printable(&it.code));
-        let detail = printable(problem.as_ref().map_or(&detail, |it| &it.detail));
+        let detail = printable(&detail);
         Err(Failed {
             error: ClientError::Status {
                 url,
@@ -128,6 +179,7 @@ impl Client {
             problem,
             may_have_run: !is_rejected && status != TOO_MANY_REQUESTS,
             prospect,
+            retry_after,
         })
     }
 
@@ -145,4 +197,16 @@ impl Client {
         }
         Ok(body)
     }
+}
+
+/// The header has a number of seconds, or a date.
+fn retry_after(headers: &HeaderMap) -> Option<Duration> {
+    let text = headers.get(RETRY_AFTER)?.to_str().ok()?;
+    let date = || {
+        httpdate::parse_http_date(text)
+            .ok()?
+            .duration_since(SystemTime::now())
+            .ok()
+    };
+    text.parse().ok().map(Duration::from_secs).or_else(date)
 }

@@ -1,23 +1,31 @@
 //! The servers of a service, and the options for reaching them.
 
-use std::fmt;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use std::{fmt, io};
 
+use futures_util::future::BoxFuture;
 use reqwest::Url;
 use reqwest::redirect::Policy;
+use tokio::time::Instant;
 
 use crate::error::{ClientError, place};
 
 /// It outlasts one lost packet.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// A command asks for a newer version than one of this age. A mirror's heartbeats come twice as often.
+const VERSION_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// Sends [commands](Self::send) to a service, and reads its queries as [mirrors](Self::mirror) and in [pages](Self::list).
 ///
 /// Clones are cheap, and share their connections. All calls need a tokio runtime.
 #[derive(Clone)]
-pub struct Client(pub(crate) Arc<Shared>);
+pub struct Client(pub(crate) Arc<Shared>, pub(crate) Option<Arc<Headers>>);
+
+/// Supplies the further headers of an attempt.
+pub(crate) type Headers =
+    dyn Fn() -> BoxFuture<'static, io::Result<Vec<(&'static str, String)>>> + Send + Sync;
 
 pub(crate) struct Shared {
     pub(crate) http: reqwest::Client,
@@ -25,15 +33,15 @@ pub(crate) struct Shared {
     pub(crate) options: ClientOptions,
     /// The server at which a call begins.
     pub(crate) preferred: AtomicUsize,
-    /// A version that the service has reached. The first attempt of a command comes after it.
-    pub(crate) version: AtomicU64,
+    /// A version that the service has reached, and when the client has learned it.
+    version: Mutex<Option<(u64, Instant)>>,
 }
 
 /// The options of a [`Client`]. Change the fields of the default.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ClientOptions {
-    /// Your own HTTP client, with your TLS, authentication and proxies. The default has none of these, and follows no redirect.
+    /// Your own HTTP client, with your TLS and proxies. The default has neither, and follows no redirect.
     ///
     /// Give it a `connect_timeout`, because a command that times out in any other way may have been sent. Give it
     /// `redirect(Policy::none())` and no retries, because a second request would hide what the first has done.
@@ -90,6 +98,23 @@ impl Client {
         Self::of(urls, options)
     }
 
+    /// Calls `headers` before each attempt, and adds its names and values to the request. So a token can change while the client runs.
+    ///
+    /// An error fails that attempt, which is repeated like one whose server is down. The error is shown, so it must not contain the token.
+    /// Earlier clones and their mirrors keep their callback.
+    #[must_use]
+    pub fn headers<F, H>(self, headers: impl Fn() -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = io::Result<H>> + Send + 'static,
+        H: IntoIterator<Item = (&'static str, String)>,
+    {
+        let headers: Arc<Headers> = Arc::new(move || {
+            let headers = headers();
+            Box::pin(async { Ok(headers.await?.into_iter().collect()) })
+        });
+        Self(self.0, Some(headers))
+    }
+
     fn of(servers: Vec<Url>, mut options: ClientOptions) -> Result<Self, ClientError> {
         if servers.is_empty() {
             return Err(ClientError::Invalid(
@@ -99,24 +124,55 @@ impl Client {
         let plain = || {
             reqwest::Client::builder()
                 .no_proxy()
+                .tls_certs_only([])
                 .redirect(Policy::none())
                 .connect_timeout(CONNECT_TIMEOUT)
                 .build()
         };
-        Ok(Self(Arc::new(Shared {
-            http: options
-                .http
-                .take()
-                .map_or_else(plain, Ok)
-                .map_err(ClientError::connection)?,
-            // Many agents with the same list spread over the servers.
-            preferred: fastrand::usize(..servers.len()).into(),
-            servers,
-            options,
-            version: AtomicU64::new(0),
-        })))
+        Ok(Self(
+            Arc::new(Shared {
+                http: options
+                    .http
+                    .take()
+                    .map_or_else(plain, Ok)
+                    .map_err(ClientError::connection)?,
+                // Many agents with the same list spread over the servers.
+                preferred: fastrand::usize(..servers.len()).into(),
+                servers,
+                options,
+                version: Mutex::default(),
+            }),
+            None,
+        ))
     }
 }
+
+impl Shared {
+    /// Not the maximum, because the versions of a service that was created anew may be lower.
+    pub(crate) fn note_version(&self, version: u64) {
+        *self.version.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some((version, Instant::now()));
+    }
+
+    /// Returns the last known version, and whether it is recent.
+    pub(crate) fn version(&self) -> (u64, bool) {
+        let known = *self.version.lock().unwrap_or_else(PoisonError::into_inner);
+        known.map_or((0, false), |(version, time)| {
+            (version, time.elapsed() < VERSION_AGE_MAX)
+        })
+    }
+}
+
+/// If any crate of the program enables TLS in `reqwest`, a client would load the system's certificates, and fail without them. The builder
+/// then has a method of this name, which takes precedence over this one.
+#[allow(dead_code, reason = "that depends on the features of `reqwest`")]
+trait WithoutTls: Sized {
+    fn tls_certs_only(self, _: [(); 0]) -> Self {
+        self
+    }
+}
+
+impl WithoutTls for reqwest::ClientBuilder {}
 
 impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

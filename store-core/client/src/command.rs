@@ -2,22 +2,22 @@
 //!
 //! Receipts expire by their number, so no clock can tell whether a retry is safe. Instead, each attempt names a version from before the first
 //! attempt that may have run. The leader runs the command only if it still has all receipts from after that version. That also stops an
-//! attempt that the network has held back.
-
-use std::sync::atomic::Ordering::Relaxed;
+//! attempt that the network has held back. A client without a recent version first asks for one, with an attempt that cannot run.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use store_core::{Committed, Position};
-use store_service::http_forms::{Outcome, PATH, Reply, SINCE};
+use store_service::http_forms::{ASK, BAD_REQUEST, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
 use store_service::{RequestId, TypedCommand};
 
 use crate::answer::{JSON, Prospect};
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::finite::to_json;
 use crate::retry::Retry;
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
@@ -74,8 +74,32 @@ impl Client {
         id: &RequestId,
         command: &C,
     ) -> Result<Committed<C::Reply>, SendError<C::Refusal>> {
-        let json = serde_json::to_vec(command);
-        let json = json.map_err(|error| {
+        self.send_with(Some(id), command).await
+    }
+
+    /// Applies a command **at least once**, and leaves no receipt. The server must mount `command_route_without_id`.
+    ///
+    /// Use it for messages that are harmless to repeat, such as heartbeats. If the command changes nothing, it adds nothing to the log. The
+    /// call retries like [`send`](Self::send), so the command may run several times, and the result is that of its last run.
+    ///
+    /// # Errors
+    /// Like [`send`](Self::send).
+    ///
+    /// # Cancel safety
+    /// After the future is dropped, the command may still be applied.
+    pub async fn send_without_id<C: RemoteCommand>(
+        &self,
+        command: &C,
+    ) -> Result<Committed<C::Reply>, SendError<C::Refusal>> {
+        self.send_with(None, command).await
+    }
+
+    async fn send_with<C: RemoteCommand>(
+        &self,
+        id: Option<&RequestId>,
+        command: &C,
+    ) -> Result<Committed<C::Reply>, SendError<C::Refusal>> {
+        let json = to_json(command).map_err(|error| {
             SendError::NotApplied(ClientError::Invalid(format!(
                 "it has no JSON form: {error}"
             )))
@@ -106,27 +130,32 @@ impl Client {
 
     async fn decide(
         &self,
-        id: &RequestId,
+        id: Option<&RequestId>,
         json: Vec<u8>,
     ) -> Result<Decision, (Outcome, ClientError)> {
-        let (mut retry, mut since, mut outcome) = (
-            Retry::new(self),
-            self.0.version.load(Relaxed),
-            Outcome::NotApplied,
-        );
+        let mut retry = Retry::new(self);
+        let mut outcome = Outcome::NotApplied;
         let path = path(id).map_err(|error| (outcome, error))?;
+        let (mut since, is_recent) = self.0.version();
+        let mut asks = id.is_some() && !is_recent;
+        // Whether no attempt with a version can have run.
+        let mut may_renew = true;
         let mut may_hurry = true;
         loop {
-            // A proxy may repeat a PUT on another server, and would then hide the attempt that has run.
-            let request = self
-                .0
-                .http
-                .post(retry.url(&path).map_err(|error| (outcome, error))?);
-            let request = request
-                .header(CONTENT_TYPE, JSON)
-                .header(SINCE, since)
-                .timeout(retry.timeout());
-            let mut failed = match self.read_json(request.body(json.clone())).await {
+            let url = retry.url(&path).map_err(|error| (outcome, error))?;
+            let attempt = async {
+                // A proxy may repeat a PUT on another server, and would then hide the attempt that has run.
+                let request = retry.request(Method::POST, url).await?;
+                let request = match id {
+                    Some(_) if asks => request.header(SINCE, ASK),
+                    Some(_) => request.header(SINCE, since),
+                    None => request,
+                };
+                retry
+                    .read_json(request.header(CONTENT_TYPE, JSON).body(json.clone()))
+                    .await
+            };
+            let mut failed = match attempt.await {
                 Ok(body) => {
                     return self
                         .read_reply(&body)
@@ -134,7 +163,7 @@ impl Client {
                 }
                 Err(failed) => failed,
             };
-            let problem = failed.problem.unwrap_or_default();
+            let problem = failed.problem.take().unwrap_or_default();
             match problem.outcome {
                 Some(Outcome::Refused) => {
                     return Ok(Decision::Refused(
@@ -145,20 +174,30 @@ impl Client {
                 Some(Outcome::Applied) => return Err((Outcome::Applied, failed.error)),
                 Some(Outcome::NotApplied) => {}
                 None if !failed.may_have_run => {}
-                Some(Outcome::Unknown) | None => outcome = Outcome::Unknown,
+                // A route that ignores the header runs each attempt, so the question for a version leaves a doubt, too.
+                Some(Outcome::Unknown) | None => {
+                    outcome = Outcome::Unknown;
+                    may_renew &= asks;
+                }
             }
-            if let Some(newer) = problem.since
-                && outcome == Outcome::NotApplied
-            {
-                self.0.version.store(newer, Relaxed);
-                (since, failed.prospect) = (newer, Prospect::Waiting);
-                // A new or idle client needs this once. If it happens again, that server lags.
-                if std::mem::take(&mut may_hurry) {
+            // Release 0.2.13 refuses the question. Each answer proves that no earlier question has run.
+            let is_answered = asks && (problem.since.is_some() || problem.code == BAD_REQUEST);
+            if let Some(newer) = problem.since.filter(|_| may_renew) {
+                self.0.note_version(newer);
+                since = newer;
+                failed.prospect = Prospect::Waiting;
+                // If a version is too old twice, that server lags.
+                if !asks && std::mem::take(&mut may_hurry) {
                     continue;
                 }
             }
-            if !retry.go_on(failed.prospect).await {
-                return Err((outcome, advise(failed.error)));
+            if is_answered {
+                asks = false;
+                outcome = Outcome::NotApplied;
+                continue;
+            }
+            if !retry.go_on(&failed).await {
+                return Err((outcome, advise(failed.error, id.is_some())));
             }
         }
     }
@@ -171,13 +210,15 @@ impl Client {
             .position
             .parse()
             .map_err(|error| ClientError::undecodable(WHAT, error))?;
-        // Not the maximum, because the versions of a service that was created anew may be lower.
-        self.0.version.store(position.version.get(), Relaxed);
+        self.0.note_version(position.version.get());
         Ok(Decision::Applied(reply.value, position))
     }
 }
 
-fn path(id: &RequestId) -> Result<String, ClientError> {
+fn path(id: Option<&RequestId>) -> Result<String, ClientError> {
+    let Some(id) = id else {
+        return Ok(PATH_WITHOUT_ID.to_owned());
+    };
     match id.as_str() {
         "." | ".." => Err(ClientError::Invalid(format!(
             "a URL cannot contain the request ID `{id}`; choose another"
@@ -186,7 +227,7 @@ fn path(id: &RequestId) -> Result<String, ClientError> {
     }
 }
 
-fn advise(mut error: ClientError) -> ClientError {
+fn advise(mut error: ClientError, has_id: bool) -> ClientError {
     if let ClientError::Status {
         status: 404 | 405,
         code: None,
@@ -194,7 +235,12 @@ fn advise(mut error: ClientError) -> ClientError {
         ..
     } = &mut error
     {
-        detail.push_str("; check the URL, and that the server mounts `command_route`");
+        let route = if has_id {
+            "`command_route`"
+        } else {
+            "`command_route_without_id`"
+        };
+        detail.extend(["; check the URL, and that the server mounts ", route]);
     }
     error
 }

@@ -1,4 +1,5 @@
 //! [tutorial]: crate#in-the-repository
+//! [Agents]: crate#in-the-repository
 //! [`store-inspect`]: crate#in-the-repository
 //! [Benchmarks]: crate#in-the-repository
 //!
@@ -11,9 +12,11 @@
 //! - `docs/benchmarks.md`
 //! - `store-core/inspect/README.md`
 //! - `store-core/statehouse/README.md`
+//! - `store-core/statehouse/guides/agents.md`
 
 // Each module imports only those before it.
 mod error;
+mod finite;
 
 mod client;
 
@@ -28,7 +31,7 @@ mod pages;
 pub use client::{Client, ClientOptions};
 pub use command::{RemoteCommand, SendError};
 pub use error::ClientError;
-pub use mirror::{Mirror, MirrorView};
+pub use mirror::{ChangedKeys, Mirror, MirrorView};
 #[doc(no_inline)]
 pub use store_core::{Committed, Position, Version};
 #[doc(no_inline)]

@@ -9,6 +9,7 @@ mod task;
 
 mod copy;
 mod freshness;
+mod recent_keys;
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -20,6 +21,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::copy::{Decode, Entry, Objects};
+pub use self::recent_keys::ChangedKeys;
+use self::recent_keys::Mark;
 use self::task::{State, Task};
 use crate::client::Client;
 use crate::error::ClientError;
@@ -31,6 +34,8 @@ pub struct Mirror<T> {
     state: watch::Receiver<State>,
     /// The [`State::changes`] that the user knows of.
     seen: u64,
+    /// The end of the changes that the user has taken.
+    taken: Option<Mark>,
     objects: PhantomData<fn() -> T>,
 }
 
@@ -55,10 +60,11 @@ impl Client {
     ) -> Result<Mirror<T>, ClientError> {
         let decode: Decode = |json| Ok(Arc::new(serde_json::from_str::<T>(json)?));
         let mut state = Task::spawn(self.clone(), path.to_owned(), decode);
-        let seen = until(&mut state, &|it| it.result.is_some()).await?;
+        let (seen, _) = until(&mut state, &|it| it.result.is_some()).await?;
         Ok(Mirror {
             state,
             seen,
+            taken: None,
             objects: PhantomData,
         })
     }
@@ -78,6 +84,17 @@ impl<T> Mirror<T> {
         }
     }
 
+    /// Returns the newest view, and the keys that have changed since the view of the last call. Each clone has its own last call.
+    ///
+    /// The result is [`ChangedKeys::All`] at the first call, after a new whole result, and if the caller has missed more than about 2 000
+    /// changes. The mirror keeps at most 512 KiB of keys for this.
+    pub fn take_changes(&mut self) -> (MirrorView<T>, ChangedKeys) {
+        let view = self.view();
+        let recent = &view.objects.recent;
+        let keys = recent.since(self.taken.replace(recent.end));
+        (view, keys)
+    }
+
     /// Whether the mirror has everything that was committed more than 14 seconds ago, and its stream is open. Ask before you take the view.
     #[must_use]
     pub fn is_current(&self) -> bool {
@@ -91,15 +108,19 @@ impl<T> Mirror<T> {
         self.state.borrow().error.clone()
     }
 
-    /// Waits until the objects or [`is_current`](Self::is_current) may have changed since this call last returned. Several changes can
-    /// count as one. It is cancel safe.
+    /// Waits until the objects or [`is_current`](Self::is_current) may have changed since this call last returned, or a server has refused
+    /// the stream. Several changes can count as one. It is cancel safe.
     ///
     /// # Errors
     /// If the mirror has ended, because an object does not decode or a limit is exceeded. It keeps its last view, but is not current.
+    ///
+    /// Also [`ClientError::Status`], if a server has refused the stream, as with status 401, and none has given one for a whole
+    /// [timeout](crate::ClientOptions::timeout) since. The mirror then goes on trying, so you may call this again.
     pub async fn changed(&mut self) -> Result<(), ClientError> {
         let seen = self.seen;
-        self.seen = until(&mut self.state, &|it| it.changes > seen).await?;
-        Ok(())
+        let refusal;
+        (self.seen, refusal) = until(&mut self.state, &|it| it.changes > seen).await?;
+        refusal.map_or(Ok(()), Err)
     }
 
     /// Waits until the mirror shows a version, such as that of a command. It has no time limit, and is cancel safe.
@@ -115,16 +136,26 @@ impl<T> Mirror<T> {
                 .as_ref()
                 .is_some_and(|(_, at)| at.version >= version)
         };
-        until(&mut self.state.clone(), &shows).await?;
-        Ok(self.view())
+        let (_, refusal) = until(&mut self.state.clone(), &|it| {
+            shows(it) || it.refusal.is_some()
+        })
+        .await?;
+        let view = self.view();
+        refusal
+            .filter(|_| view.position.version < version)
+            .map_or(Ok(view), Err)
     }
 }
 
 impl<T: 'static> MirrorView<T> {
-    /// Returns the object with a primary key. Write a key that is not a string as JSON, such as `7` or `["web",80]`.
+    /// Returns the object with a primary key. Write a key that is not a string as JSON, as `serde_json::to_string` does: `7`, `["web",80]`.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&T> {
-        self.objects.entries.get(key).map(Entry::object)
+        let entries = &self.objects.entries;
+        let entry = entries
+            .get(key)
+            .or_else(|| entries.get(&with_sorted_fields(key)?));
+        entry.map(Entry::object)
     }
 
     /// Returns the keys with their objects, in the order of the keys' texts.
@@ -190,12 +221,24 @@ impl<T> fmt::Debug for MirrorView<T> {
     }
 }
 
-/// Returns the count of changes once a condition holds, or the error that has ended the task.
+/// The server sorts the fields of a struct in a key. Returns `None` if the text differs from compact JSON in any other way.
+fn with_sorted_fields(key: &str) -> Option<String> {
+    let mut value: serde_json::Value = key
+        .contains('{')
+        .then(|| serde_json::from_str(key).ok())??;
+    value.sort_all_objects();
+    Some(value.to_string()).filter(|it| it.len() == key.len())
+}
+
+/// Returns the count of changes and any lasting refusal once a condition holds, or the error that has ended the task.
 async fn until(
     state: &mut watch::Receiver<State>,
     holds: &(dyn Fn(&State) -> bool + Sync),
-) -> Result<u64, ClientError> {
-    let changes = state.wait_for(holds).await.map(|it| it.changes);
+) -> Result<(u64, Option<ClientError>), ClientError> {
+    let changes = state
+        .wait_for(holds)
+        .await
+        .map(|it| (it.changes, it.refusal.clone()));
     let stopped = || {
         ClientError::Connection(
             "the mirror's task has panicked, or its runtime has stopped".to_owned(),

@@ -1,6 +1,7 @@
 //! Reads a query's pages as one stream of objects.
 
 use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
+use reqwest::Method;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
@@ -67,12 +68,13 @@ impl Client {
                     .extend_pairs(others)
                     .append_pair("after", after);
             }
-            match self
-                .read_json(self.0.http.get(url).timeout(retry.timeout()))
-                .await
-            {
+            let attempt = async {
+                let request = retry.request(Method::GET, url).await?;
+                retry.read_json(request).await
+            };
+            match attempt.await {
                 Ok(body) => break body,
-                Err(failed) if retry.go_on(failed.prospect).await => {}
+                Err(failed) if retry.go_on(&failed).await => {}
                 Err(failed) => return Err(failed.error),
             }
         };

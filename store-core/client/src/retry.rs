@@ -3,18 +3,20 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use reqwest::Url;
-use tokio::time::{Instant, sleep};
+use reqwest::{Method, RequestBuilder, Url};
+use tokio::time::{Instant, sleep_until};
 
-use crate::answer::Prospect;
+use crate::answer::{Failed, Prospect};
 use crate::client::Client;
 use crate::error::ClientError;
 
 /// The pause doubles between these bounds. The upper one is about as long as an election.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// A wrong `Retry-After` must not silence a mirror for hours.
+const RETRY_AFTER_MAX: Duration = Duration::from_mins(5);
 
-/// The attempts of one call.
+/// The attempts of one call. If it is dropped during an attempt, later calls begin at the next server, because this one may be frozen.
 pub(crate) struct Retry<'a> {
     client: &'a Client,
     server: usize,
@@ -22,6 +24,9 @@ pub(crate) struct Retry<'a> {
     pause: Duration,
     /// How many servers in a row have turned the request down.
     rejections: usize,
+    /// For each server, the time before which it wants no attempt.
+    closed_until: Vec<Instant>,
+    is_waiting: bool,
 }
 
 impl<'a> Retry<'a> {
@@ -32,6 +37,8 @@ impl<'a> Retry<'a> {
             began: Instant::now(),
             pause: PAUSE_MIN,
             rejections: 0,
+            closed_until: vec![Instant::now(); client.0.servers.len()],
+            is_waiting: false,
         }
     }
 
@@ -52,6 +59,32 @@ impl<'a> Retry<'a> {
         })
     }
 
+    /// Begins an attempt. Returns its request, with the user's headers.
+    pub(crate) async fn request(
+        &mut self,
+        method: Method,
+        url: Url,
+    ) -> Result<RequestBuilder, Failed> {
+        let headers = self
+            .client
+            .own_headers(self.client.0.options.attempt_timeout)
+            .await?;
+        self.is_waiting = true;
+        Ok(self.client.0.http.request(method, url).headers(headers))
+    }
+
+    /// Sends the request of an attempt, and returns the body of a successful answer.
+    pub(crate) async fn read_json(&mut self, request: RequestBuilder) -> Result<Vec<u8>, Failed> {
+        let body = self.client.read_json(request.timeout(self.timeout())).await;
+        self.note_answer();
+        body
+    }
+
+    /// Notes that the server of this attempt is not frozen.
+    pub(crate) const fn note_answer(&mut self) {
+        self.is_waiting = false;
+    }
+
     /// Returns how long this attempt may take.
     pub(crate) fn timeout(&self) -> Duration {
         self.time_left().min(self.client.0.options.attempt_timeout)
@@ -66,36 +99,46 @@ impl<'a> Retry<'a> {
     }
 
     /// Prepares the attempt after a failure. Returns false if there is to be none.
-    pub(crate) async fn go_on(&mut self, prospect: Prospect) -> bool {
-        self.rejections = match prospect {
+    pub(crate) async fn go_on(&mut self, failed: &Failed) -> bool {
+        self.note_answer();
+        self.rejections = match failed.prospect {
             Prospect::Waiting => 0,
             Prospect::AnotherServer => self.rejections + 1,
             Prospect::Nothing => return false,
         };
-        self.change_server();
+        self.change_server(failed.retry_after);
         // An attempt without enough time would only make the outcome unknown.
-        let goes_on =
-            self.rejections < self.client.0.servers.len() && self.time_left() > self.pause * 2;
+        let closed = self.closed_until[self.server].saturating_duration_since(Instant::now());
+        let goes_on = self.rejections < self.client.0.servers.len()
+            && self.time_left() > closed + self.pause * 2;
         if goes_on {
             self.pause().await;
         }
         goes_on
     }
 
-    /// Later calls avoid the failed server, too.
-    pub(crate) fn change_server(&mut self) {
-        let next = (self.server + 1) % self.client.0.servers.len();
+    /// Chooses the next server that is open, or else the one that opens first. Later calls avoid the failed server, too.
+    pub(crate) fn change_server(&mut self, retry_after: Duration) {
+        let now = Instant::now();
+        let count = self.closed_until.len();
+        self.closed_until[self.server] = now + retry_after.min(RETRY_AFTER_MAX);
+        let others = (1..=count).map(|step| (self.server + step) % count);
+        let next = others
+            .min_by_key(|it| self.closed_until[*it].max(now))
+            .unwrap_or(self.server);
         _ = self
             .client
             .0
             .preferred
             .compare_exchange(self.server, next, Relaxed, Relaxed);
         self.server = next;
+        self.note_answer();
     }
 
-    /// Waits for a random time, so that many clients do not come back at once.
+    /// Waits until the server is open, and then for a random time, so that many clients do not come back at once.
     pub(crate) async fn pause(&mut self) {
-        sleep(self.pause.mul_f64(0.5 + fastrand::f64() / 2.0)).await;
+        let open = self.closed_until[self.server].max(Instant::now());
+        sleep_until(open + self.pause.mul_f64(0.5 + fastrand::f64() / 2.0)).await;
         self.pause = PAUSE_MAX.min(self.pause * 2);
     }
 
@@ -103,6 +146,14 @@ impl<'a> Retry<'a> {
     pub(crate) fn note_lifetime(&mut self, lifetime: Duration) {
         if lifetime > PAUSE_MAX {
             self.pause = PAUSE_MIN;
+        }
+    }
+}
+
+impl Drop for Retry<'_> {
+    fn drop(&mut self) {
+        if self.is_waiting {
+            self.change_server(Duration::ZERO);
         }
     }
 }

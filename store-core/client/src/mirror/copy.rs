@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 use sse_core::{MessageEvent, SseDecoder, SseEvent};
 use store_core::Position;
 
+use super::recent_keys::RecentKeys;
 use crate::client::ClientOptions;
 use crate::error::{ClientError, printable};
 
@@ -26,12 +27,15 @@ pub(super) type Decode = fn(&str) -> serde_json::Result<AnyObject>;
 #[derive(Clone, Default)]
 pub(super) struct Objects {
     pub(super) entries: RedBlackTreeMapSync<String, Entry>,
+    pub(super) recent: RecentKeys,
     bytes: usize,
 }
 
 pub(super) struct Entry {
     object: AnyObject,
     bytes: usize,
+    /// As in its [`Change`].
+    is_string: bool,
 }
 
 /// A whole result.
@@ -74,6 +78,9 @@ struct Event<'a> {
 struct Change<'a> {
     put: Option<String>,
     delete: Option<String>,
+    /// It marks a string such as `80`, whose text a key of another JSON type can have, too.
+    #[serde(default)]
+    is_string: bool,
     #[serde(borrow)]
     object: Option<&'a RawValue>,
 }
@@ -161,6 +168,7 @@ impl<'a> Copier<'a> {
     fn apply(&mut self, changes: Vec<Change<'_>>) -> Result<(), ClientError> {
         let Objects {
             entries,
+            recent,
             bytes: total,
         } = &mut self.objects;
         for change in changes {
@@ -168,7 +176,17 @@ impl<'a> Copier<'a> {
             let key = change.put.or(change.delete).ok_or_else(|| {
                 ClientError::undecodable("a change", "it is no put and no delete")
             })?;
-            *total -= entries.get(&key).map_or(0, |old| old.bytes);
+            let is_string = change.is_string;
+            let old = entries.get(&key);
+            if is_put && old.is_some_and(|it| it.is_string != is_string) {
+                return Err(ClientError::Undecodable(printable(&format!(
+                    "two keys have the text {key:?}, and only one of them is a string; remove `#[serde(untagged)]` from the key's type"
+                ))));
+            }
+            *total -= old.map_or(0, |old| old.bytes);
+            if matches!(self.stage, Stage::Following) {
+                recent.push(key.clone());
+            }
             if is_put {
                 let json = change.object.unwrap_or(RawValue::NULL).get();
                 let object = (self.decode)(json).map_err(|error| {
@@ -176,7 +194,14 @@ impl<'a> Copier<'a> {
                 })?;
                 let bytes = key.len() + json.len() + ENTRY_BYTES;
                 *total += bytes;
-                entries.insert_mut(key, Entry { object, bytes });
+                entries.insert_mut(
+                    key,
+                    Entry {
+                        object,
+                        bytes,
+                        is_string,
+                    },
+                );
             } else {
                 entries.remove_mut(&key);
             }

@@ -6,6 +6,8 @@ use tokio::time::Instant;
 
 /// A mirror is current for this long after the server's read, and a connection is dead after this long without a byte.
 pub(super) const PATIENCE: Duration = Duration::from_secs(14);
+/// The server's interval of heartbeats.
+const HEARTBEAT: Duration = Duration::from_secs(5);
 /// After this time, the two clocks may have drifted apart, so a stale mirror reconnects.
 const DRIFT_TIME: Duration = Duration::from_hours(1);
 
@@ -24,6 +26,12 @@ impl Freshness {
         // The read cannot lie in the future. If it seems to, this clock is slower than the server's.
         self.0 = self.0.min(Instant::now().checked_sub(elapsed)?);
         Some(self.0 + elapsed + PATIENCE).filter(|until| Instant::now() < *until)
+    }
+
+    /// Whether to replace a connection whose headers have taken `delay`, given until when its last heartbeat holds. Each heartbeat loses
+    /// that delay, so the mirror would go stale before each next one.
+    pub(super) fn is_handicapped(delay: Duration, current_until: Option<Instant>) -> bool {
+        delay > HEARTBEAT && current_until < Some(Instant::now() + HEARTBEAT)
     }
 
     pub(super) fn may_have_drifted(&self) -> bool {

@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use reqwest::Method;
 use reqwest::header::HeaderValue;
 use store_core::Position;
 use tokio::sync::watch;
@@ -25,7 +26,9 @@ pub(super) struct State {
     pub(super) result: Option<(Objects, Position)>,
     pub(super) current_until: Option<Instant>,
     pub(super) error: Option<ClientError>,
-    /// Counts the changes of the objects, and of whether they are current.
+    /// The last refusal, once no server has given a stream for a whole timeout after the first.
+    pub(super) refusal: Option<ClientError>,
+    /// Counts the changes of the objects and of whether they are current, and the refusals.
     pub(super) changes: u64,
 }
 
@@ -35,6 +38,8 @@ pub(super) struct Task {
     state: State,
     /// The ID of the event that has led to the result, if the feed is resumable.
     last_id: Option<Arc<str>>,
+    /// When a server has first turned the request down, unless one has given a stream since.
+    refused_since: Option<Instant>,
     user: watch::Sender<State>,
 }
 
@@ -46,6 +51,7 @@ impl Task {
             decode,
             state: State::default(),
             last_id: None,
+            refused_since: None,
             user: user.clone(),
         };
         tokio::spawn(async move {
@@ -61,28 +67,46 @@ impl Task {
         let mut retry = Retry::new(client);
         loop {
             let began = Instant::now();
-            let Err(failed) = self.follow(client, &retry).await;
-            if self.state.error.is_none() || failed.prospect == Prospect::Nothing {
-                tracing::warn!("a mirror has no stream: {}", failed.error);
-            }
-            self.state.error = Some(failed.error);
-            self.publish(None);
+            let Err(failed) = self.follow(client, &mut retry).await;
+            self.note_failure(&failed, client.0.options.timeout);
             if self.state.result.is_some() && failed.prospect != Prospect::Nothing {
                 retry.note_lifetime(began.elapsed());
-                retry.change_server();
+                retry.change_server(failed.retry_after);
                 retry.pause().await;
-            } else if !retry.go_on(failed.prospect).await {
+            } else if !retry.go_on(&failed).await {
                 return;
             }
         }
     }
 
+    fn note_failure(&mut self, failed: &Failed, patience: Duration) {
+        let is_refusal = failed.prospect == Prospect::AnotherServer && self.state.result.is_some();
+        let is_news = self.state.error.is_none() || (is_refusal && self.refused_since.is_none());
+        if is_news || failed.prospect == Prospect::Nothing {
+            tracing::warn!("a mirror has no stream: {}", failed.error);
+        }
+        if is_refusal {
+            let since = self.refused_since.get_or_insert_with(Instant::now);
+            self.state.refusal = (since.elapsed() >= patience).then(|| failed.error.clone());
+            self.state.changes += 1;
+        } else if failed.prospect == Prospect::Nothing {
+            self.state.refusal = None;
+        }
+        self.state.error = Some(failed.error.clone());
+        self.publish(None);
+    }
+
     /// Reads one connection until it fails.
-    async fn follow(&mut self, client: &Client, retry: &Retry<'_>) -> Result<Infallible, Failed> {
+    async fn follow(
+        &mut self,
+        client: &Client,
+        retry: &mut Retry<'_>,
+    ) -> Result<Infallible, Failed> {
         let url = retry.url(&self.path)?;
         let ended = |why| ClientError::Connection(format!("{}: {why}", place(&url)));
-        let (mut request, mut resumed) =
-            (client.0.http.get(url.clone()).timeout(STREAM_TIMEOUT), None);
+        let request = retry.request(Method::GET, url.clone()).await?;
+        let mut request = request.timeout(STREAM_TIMEOUT);
+        let mut resumed = None;
         if let Some(id) = self
             .last_id
             .as_deref()
@@ -100,8 +124,10 @@ impl Task {
             .result
             .as_ref()
             .map_or_else(|| retry.timeout(), |_| PATIENCE);
+        let sent = Instant::now();
         let response = timeout(limit, client.open(request, EVENTS)).await;
         let mut response = response.map_err(|_| ended("the server does not answer"))??;
+        let delay = sent.elapsed();
         let mut dead_at = Instant::now() + PATIENCE;
         loop {
             let stale_at = self.state.current_until;
@@ -109,7 +135,18 @@ impl Task {
                 Ok(piece) => {
                     let mut bytes = &*piece?.ok_or_else(|| ended("the stream has ended"))?;
                     while let Some(step) = copier.next(&mut bytes)? {
-                        self.take(step, &mut freshness);
+                        retry.note_answer();
+                        let until = step.heartbeat.map(|it| freshness.heartbeat(it));
+                        if until.is_some_and(|it| Freshness::is_handicapped(delay, it)) {
+                            return Err(ended(
+                                "the server has answered too late for a current mirror",
+                            )
+                            .into());
+                        }
+                        if until.flatten().is_some() {
+                            client.0.note_version(step.position.version.get());
+                        }
+                        self.take(step, until.unwrap_or(self.state.current_until));
                     }
                     dead_at = Instant::now() + PATIENCE;
                 }
@@ -122,12 +159,13 @@ impl Task {
         }
     }
 
-    fn take(&mut self, step: Step, freshness: &mut Freshness) {
-        (self.state.result, self.last_id) = (Some((step.objects, step.position)), step.id);
+    fn take(&mut self, step: Step, current_until: Option<Instant>) {
+        self.state.result = Some((step.objects, step.position));
+        self.last_id = step.id;
+        self.refused_since = None;
+        self.state.refusal = None;
         self.state.changes += u64::from(step.heartbeat.is_none());
-        self.publish(step.heartbeat.map_or(self.state.current_until, |elapsed| {
-            freshness.heartbeat(elapsed)
-        }));
+        self.publish(current_until);
     }
 
     fn publish(&mut self, current_until: Option<Instant>) {

@@ -1,11 +1,13 @@
 //! What proxies, other releases and wrong routes answer.
 
+use std::future::ready;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use futures_util::{StreamExt as _, stream};
 use serde::Serialize;
 use store_client::{Client, ClientError, RemoteCommand, RequestId};
@@ -125,6 +127,63 @@ async fn an_error_says_what_has_become_of_the_command() {
         .send(&RequestId::random(), &Ping)
         .await
         .unwrap();
+}
+
+#[tokio::test]
+async fn a_server_of_the_previous_release_refuses_the_question_for_a_version() {
+    let body = r#"{"title":"","status":400,"detail":"must be a version","code":"bad-request"}"#;
+    let old = (400, "application/problem+json", body.to_owned());
+    let port = scripted(vec![old, json(r#"{"value":7,"position":"2@1"}"#)]).await;
+    client(port)
+        .send(&RequestId::random(), &Ping)
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
+async fn a_gateway_gets_the_headers_of_each_attempt_and_its_advice_counts() {
+    let arrivals = Arc::new(Mutex::new(Vec::new()));
+    let seen = Arc::clone(&arrivals);
+    let gateway = Router::new().fallback(async move |headers: HeaderMap, _: Bytes| {
+        let token = headers["authorization"].to_str().unwrap().to_owned();
+        let (status, body) = match &*token {
+            "1" => (StatusCode::TOO_MANY_REQUESTS, "{}"),
+            _ => (
+                StatusCode::UNAUTHORIZED,
+                r#"{"detail":"the token has expired"}"#,
+            ),
+        };
+        seen.lock().unwrap().push((token, Instant::now()));
+        (
+            status,
+            [
+                ("content-type", "application/problem+json"),
+                ("retry-after", "1"),
+            ],
+            body,
+        )
+    });
+    let calls = AtomicUsize::new(0);
+    let client = client(listen(gateway).await).headers(move || {
+        ready(match calls.fetch_add(1, Relaxed) {
+            0 => Err(std::io::Error::other("no token yet")),
+            3 => Ok([("authorization", "sesame\n".to_owned())]),
+            count => Ok([("authorization", count.to_string())]),
+        })
+    });
+    let error = format!("{:?}", client.send(&RequestId::random(), &Ping).await);
+    assert!(
+        error.starts_with("Err(NotApplied") && error.contains("the token has expired"),
+        "{error}"
+    );
+    let arrivals = arrivals.lock().unwrap().clone();
+    assert!(arrivals.iter().map(|it| &it.0).eq(["1", "2"]));
+    assert!(arrivals[1].1 - arrivals[0].1 >= Duration::from_secs(1));
+    let error = client.mirror::<u8>("/").await.unwrap_err().to_string();
+    assert!(
+        error.contains("line break") && !error.contains("sesame"),
+        "{error}"
+    );
 }
 
 #[tokio::test]

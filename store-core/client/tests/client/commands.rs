@@ -42,6 +42,12 @@ async fn any_id_gets_its_typed_reply_or_refusal_once() {
     assert_eq!(store.view().len::<Run>(), 5);
 }
 
+async fn current_mirror(client: &Client) -> store_client::Mirror<Slot> {
+    let mirror = client.mirror("/events").await.unwrap();
+    until(|| mirror.is_current()).await;
+    mirror
+}
+
 #[tokio::test]
 async fn a_lost_answer_is_repeated_only_while_its_receipt_is_kept() {
     for later_commands in 0..4 {
@@ -49,6 +55,8 @@ async fn a_lost_answer_is_repeated_only_while_its_receipt_is_kept() {
         let (port, commands) = serve(&store, keeping(3)).await;
         let proxy = Proxy::new(port, Duration::ZERO);
         let (client, id, command) = (client(proxy.port()), RequestId::random(), switch(1, 2, 0));
+        // This gives the client a version, so that its next attempt runs.
+        let _mirror = current_mirror(&client).await;
         proxy.set(Flow::NoAnswers);
         let (result, ()) = tokio::join!(client.send(&id, &command), async {
             until(|| store.view().len::<Run>() == 1).await;
@@ -73,6 +81,24 @@ async fn a_lost_answer_is_repeated_only_while_its_receipt_is_kept() {
         client.send(&RequestId::random(), &command).await.unwrap();
         assert_eq!(commands.stats().unavailable, 0);
     }
+}
+
+#[tokio::test]
+async fn a_command_without_an_id_is_repeated_and_leaves_no_receipt() {
+    let store = store();
+    let proxy = Proxy::new(serve(&store, keeping(9)).await.0, Duration::ZERO);
+    let (client, command) = (client(proxy.port()), switch(1, 2, 0));
+    proxy.set(Flow::NoAnswers);
+    let (result, ()) = tokio::join!(client.send_without_id(&command), async {
+        until(|| store.view().len::<Run>() == 1).await;
+        proxy.cut();
+        proxy.set(Flow::Open);
+    });
+    assert_eq!(result.unwrap().version.get(), 2);
+    let refused = client.send_without_id(&switch(1, 1, 0)).await;
+    assert!(matches!(refused, Err(SendError::Refused(_))));
+    let view = store.view();
+    assert_eq!((view.version().get(), view.len::<Receipt>()), (2, 0));
 }
 
 #[tokio::test]
@@ -196,6 +222,11 @@ async fn answers_keep_their_form_and_only_a_client_that_asks_gets_json() {
     ] {
         show(request, JSON).await;
     }
+    show(
+        send("c", switch(1, 2, 0)).header("statehouse-since", "ask"),
+        JSON,
+    )
+    .await;
     store.close();
     show(send("c", switch(1, 2, 0)), JSON).await;
     assert_eq!(shown, include_str!("../fixtures/answers-1.txt"));

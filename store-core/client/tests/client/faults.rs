@@ -4,6 +4,8 @@
 //! 2. A mirror always equals the query's result at its version, and never goes back.
 //! 3. A mirror that claims to be current has everything that was acknowledged 14 s before.
 
+mod recovery;
+
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -5,3 +5,4 @@ mod commands;
 mod faults;
 mod mirrors;
 mod service;
+mod values;

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, Uri};
 use axum::middleware::from_fn;
 use axum::routing::get;
 use serde::{Deserialize, Serialize};
-use statehouse::inspect::{Feed, command_route, problem_details};
+use statehouse::inspect::{Feed, command_route, command_route_without_id, problem_details};
 use statehouse::prelude::*;
 use statehouse::service::{CommandOptions, StoreRefusal};
 use store_client::{Client, ClientOptions};
@@ -109,7 +109,8 @@ pub(crate) async fn serve(
         .route("/events", get(stream))
         .with_state(Feed::new(store))
         .layer(from_fn(problem_details))
-        .merge(command_route(commands.clone()));
+        .merge(command_route(commands.clone()))
+        .merge(command_route_without_id(commands.clone()));
     (
         listen(routes.clone().nest("/below/{id}", routes)).await,
         commands,

@@ -56,6 +56,7 @@ macro_rules! guide {
         /// [`store-cli`]: crate#in-the-repository
         /// [`store-objects`]: crate#in-the-repository
         /// [tutorial]: crate#in-the-repository
+        /// [agents]: crate#in-the-repository
         /// [Upgrades]: crate#in-the-repository
         /// [some exceptions]: crate#in-the-repository
         /// [Benchmarks]: crate#in-the-repository

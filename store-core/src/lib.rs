@@ -71,6 +71,7 @@
 //! - `store-core/cli/README.md`
 //! - `store-core/service/README.md`
 //! - `store-core/statehouse/README.md`
+//! - `store-core/statehouse/guides/agents.md`
 //! - `store-objects/README.md`
 
 #[cfg(feature = "derive")]

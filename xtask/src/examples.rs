@@ -8,8 +8,10 @@ use crate::command_line::CommandLine;
 use crate::workspace::Metadata;
 
 /// The examples that run until they are killed.
-const ENDLESS: [&str; 6] = [
+const ENDLESS: [&str; 8] = [
     "embedded",
+    "fleet",
+    "fleet_agent",
     "jobs",
     "jobs_worker",
     "kubernetes",

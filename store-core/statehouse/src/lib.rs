@@ -3,6 +3,7 @@
 //! [Watching]: store::guides::watching
 //! [Changing a table]: store::guides::changing_a_table
 //! [Operating a service]: crate::operating
+//! [Agents]: crate::agents
 //! [Running in Kubernetes]: crate::kubernetes
 //! [Running on PostgreSQL]: crate::on_postgres
 //! [members]: crate::operating#three-members
@@ -50,6 +51,8 @@
 //! - `docs/metrics.md`
 //! - `store-core/inspect/page/mirror.js`
 //! - `store-core/service/guides/operator.md`
+//! - `store-core/statehouse/examples/fleet/main.rs`
+//! - `store-core/statehouse/examples/fleet_agent.rs`
 //! - `store-core/statehouse/examples/jobs/main.rs`
 // The tutorial links to the modules of all features.
 #![cfg_attr(
@@ -103,6 +106,18 @@ pub mod kubernetes {}
 ///
 #[doc = include_str!("../guides/postgres.md")]
 pub mod on_postgres {}
+
+/// [tutorial]: crate
+/// [`fleet`]: crate#in-the-repository
+/// [`fleet_agent`]: crate#in-the-repository
+/// [client]: crate::client
+/// [Changing a table]: crate::store::guides::changing_a_table
+/// [Commands]: crate::inspect#commands
+/// [Errors]: crate::inspect#errors
+/// [Streams]: crate::inspect#streams
+///
+#[doc = include_str!("../guides/agents.md")]
+pub mod agents {}
 
 /// Tables, transactions, queries, snapshots, watches and backups: the crate `store-core`.
 pub mod store {

@@ -15,6 +15,14 @@ const EXCERPTS: &[(&str, &str)] = &[
         "store-core/statehouse/README.md",
         "store-core/statehouse/examples/jobs",
     ),
+    (
+        "store-core/statehouse/guides/agents.md",
+        "store-core/statehouse/examples/fleet",
+    ),
+    (
+        "store-core/guides/from_sql.md",
+        "proposer/postgres/tests/postgres/archive.rs",
+    ),
 ];
 const EMBEDDED: &str = "controlapi/core/examples/embedded/";
 const JOB_QUEUE: &str = "proposer/raft/examples/job_queue/";

@@ -2,6 +2,7 @@
 #![cfg(unix)]
 
 mod advice;
+mod archive;
 mod callers;
 mod checkpoints;
 mod conformance;

@@ -1,0 +1,193 @@
+//! The promises of the guide "Agents".
+
+#[path = "../fleet_agent.rs"]
+#[expect(dead_code, reason = "the tests have their own `main`")]
+mod agent;
+
+use std::fs;
+use std::path::Path;
+
+use statehouse::client::{Client, ClientError, SendError};
+use statehouse::raft::testing::TestCluster;
+use tokio::time::{Instant, advance, sleep, timeout};
+
+use super::*;
+use crate::routes::{for_agents, hash_of};
+use crate::tables::{Report, Request};
+
+struct Fleet {
+    store: Store<Tables>,
+    commands: Commands<Request>,
+}
+
+impl Fleet {
+    fn new(store: &Store<Tables>) -> Self {
+        let commands = Commands::new(store);
+        let store = store.clone();
+        Self { store, commands }
+    }
+
+    async fn send(&self, request: Request) {
+        self.commands
+            .send(&RequestId::random(), &request)
+            .await
+            .unwrap();
+    }
+
+    async fn grant(&self, agent: &str, token: &str) {
+        let hash = hash_of(token);
+        self.send(Request::Grant {
+            agent: agent.into(),
+            hash,
+        })
+        .await;
+    }
+
+    async fn submit(&self, id: u64, agent: &str) {
+        self.send(Request::Submit {
+            id,
+            agent: agent.into(),
+        })
+        .await;
+    }
+
+    async fn serve(&self) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let routes = for_agents(&self.store, &self.commands, &Shutdown::new(Duration::ZERO));
+        tokio::spawn(axum::serve(listener, routes).into_future());
+        url
+    }
+
+    fn is_present(&self, agent: &str) -> bool {
+        self.store.view().get::<Agent>(agent).unwrap().is_present
+    }
+}
+
+fn client(url: &str, file: &Path, token: &str) -> Client {
+    fs::write(file, format!("{token}\n")).unwrap();
+    agent::connect(file.display().to_string(), [url.to_owned()].into_iter()).unwrap()
+}
+
+async fn until(holds: impl Fn() -> bool) {
+    let waiting = async {
+        while !holds() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(Duration::from_mins(1), waiting).await.unwrap();
+}
+
+#[tokio::test]
+async fn an_agent_sees_and_finishes_only_its_own_jobs_until_its_token_is_revoked() {
+    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    let (url, dir) = (fleet.serve().await, tempfile::tempdir().unwrap());
+    for (id, name) in [(1, "ant"), (2, "bee")] {
+        fleet.grant(name, name).await;
+        fleet.submit(id, name).await;
+    }
+    let [ant, bee] = ["ant", "bee"].map(|it| client(&url, &dir.path().join(it), it));
+    let mirror = ant.mirror::<agent::Job>("/jobs").await.unwrap();
+    assert!(mirror.view().iter().map(|(key, _)| key).eq(["1"]));
+
+    // The same ID neither finds nor blocks the other agent's receipt.
+    let (id, finish) = (RequestId::random(), agent::Report::Finish { id: 2 });
+    assert!(matches!(
+        ant.send(&id, &finish).await,
+        Err(SendError::Refused(_))
+    ));
+    bee.send(&id, &finish).await.unwrap();
+    assert!(matches!(
+        ant.send(&id, &finish).await,
+        Err(SendError::Refused(_))
+    ));
+
+    fleet
+        .send(Request::Revoke {
+            hash: hash_of("ant"),
+        })
+        .await;
+    until(|| {
+        matches!(
+            mirror.last_error(),
+            Some(ClientError::Status { status: 401, .. })
+        )
+    })
+    .await;
+    let refused = ant.send_without_id(&agent::Report::Heartbeat).await;
+    assert!(matches!(
+        refused,
+        Err(SendError::NotApplied(ClientError::Status {
+            status: 401,
+            ..
+        }))
+    ));
+
+    fleet.grant("ant", "new").await;
+    fs::write(dir.path().join("ant"), "new").unwrap();
+    fleet.submit(3, "ant").await;
+    until(|| mirror.view().len() == 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_agent_works_through_a_follower() {
+    let cluster = TestCluster::start(Store::<Tables>::new);
+    let members = cluster.members();
+    let fleets: Vec<_> = members.iter().map(|it| Fleet::new(&it.store)).collect();
+    _ = cluster.leader();
+    let fleet = fleets
+        .iter()
+        .find(|it| it.store.leading_term().is_none())
+        .unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    fleet.grant("cat", "cat").await;
+    tokio::spawn(agent::run(client(
+        &fleet.serve().await,
+        &dir.path().join("cat"),
+        "cat",
+    )));
+    for id in 0..3 {
+        fleet.submit(id, "cat").await;
+        until(|| fleet.store.view().len::<Job>() == 0).await;
+    }
+    until(|| fleet.is_present("cat")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_silent_agent_is_gone_and_heartbeats_write_nothing() {
+    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    let beat = async |agent: &str| {
+        let request = Request::Report {
+            agent: agent.into(),
+            report: Report::Heartbeat,
+        };
+        fleet
+            .commands
+            .send_without_id(&request)
+            .await
+            .unwrap()
+            .version
+    };
+    for agent in ["healthy", "silent"] {
+        fleet.grant(agent, agent).await;
+        beat(agent).await;
+    }
+    let story = async {
+        let (began, version) = (Instant::now(), fleet.store.view().version());
+        while fleet.is_present("silent") {
+            assert_eq!(beat("healthy").await, version);
+            sleep(Duration::from_secs(5)).await;
+        }
+        assert_eq!(began.elapsed().as_secs(), 35);
+        // The leader's process stands still.
+        advance(Duration::from_hours(1)).await;
+        sleep(Duration::from_secs(5)).await;
+        assert!(fleet.is_present("healthy"));
+        beat("silent").await;
+        assert!(fleet.is_present("silent"));
+    };
+    tokio::select! {
+        () = liveness::find_silent_agents(&fleet.store) => unreachable!(),
+        () = story => {}
+    }
+}

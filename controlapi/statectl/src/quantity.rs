@@ -1,9 +1,15 @@
-//! Formats of CPU and memory amounts.
+//! Formats of counts, and of CPU and memory amounts.
 
 use store_objects::wire::Resources;
 
 /// The units of memory. Each is 1024 times the previous one.
 const UNITS: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+
+/// Parses a number of tasks or attempts.
+pub(super) fn parse_count(text: &str) -> Result<u64, &'static str> {
+    text.parse()
+        .map_err(|_| "write a whole number that is 0 or more")
+}
 
 /// Parses a number of CPUs such as `0.5`. Returns it in units of 10^-9 CPUs.
 pub(super) fn parse_cpus(text: &str) -> Result<i64, String> {

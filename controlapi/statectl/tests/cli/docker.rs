@@ -183,6 +183,8 @@ fn services_can_be_scaled() {
     assert_eq!(replicas("api"), json!({}));
     assert_eq!(terminal.fails("service scale web=7 wob=1").0, 4);
     assert_eq!(replicas("web"), json!({"replicas": "5"}));
+    let (code, error) = terminal.fails("service update --replicas -1 web");
+    assert!(code == 2 && error.contains("0 or more"), "{error}");
     for wrong in ["web", "web=", "=5", "web=many"] {
         assert_eq!(
             terminal.fails(&format!("service scale {wrong}")).0,

@@ -14,7 +14,7 @@ pub(super) struct PlacementFlags {
     )]
     constraints: Vec<String>,
     /// Maximum number of tasks per node; 0 means no limit
-    #[arg(long, value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT", allow_negative_numbers = true, value_parser = crate::quantity::parse_count)]
     replicas_max_per_node: Option<u64>,
 }
 

@@ -21,7 +21,7 @@ pub(super) struct RestartFlags {
     #[arg(long, value_name = "TIME", value_parser = parse_span)]
     restart_delay: Option<Duration>,
     /// Maximum number of restarts; 0 means no limit
-    #[arg(long, value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT", allow_negative_numbers = true, value_parser = crate::quantity::parse_count)]
     restart_max_attempts: Option<u64>,
     /// Period in which restarts are counted
     #[arg(long, value_name = "TIME", value_parser = parse_span)]
@@ -49,7 +49,7 @@ impl RestartFlags {
 #[expect(clippy::struct_field_names, reason = "they are named like the flags")]
 pub(super) struct UpdateFlags {
     /// Number of tasks to replace at a time; 0 means all. Default: 1
-    #[arg(long, value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT", allow_negative_numbers = true, value_parser = crate::quantity::parse_count)]
     update_parallelism: Option<u64>,
     /// Pause between two replacements
     #[arg(long, value_name = "TIME", value_parser = parse_span)]

@@ -18,7 +18,7 @@ pub(super) struct ServiceFlags {
     )]
     labels: Vec<Pair>,
     /// Number of tasks to run. For a job, the number that must complete
-    #[arg(long, value_name = "COUNT")]
+    #[arg(long, value_name = "COUNT", allow_negative_numbers = true, value_parser = crate::quantity::parse_count)]
     replicas: Option<u64>,
 }
 

@@ -1,6 +1,7 @@
 //! What the manager notes on a task while its service is updated. A status shows only the last state, so it cannot tell these facts.
 //!
-//! A note is a label of the task, with nanoseconds as its value. Engines and Docker's clients do not see the notes.
+//! A note is a label of the task, with nanoseconds as its value. A further label records the slots of a global update. Engines and Docker's
+//! clients see none of these labels.
 
 use std::time::Duration;
 
@@ -50,6 +51,7 @@ pub fn without_notes(annotations: Option<&Annotations>) -> Option<Annotations> {
     for note in [Note::Ran, Note::Overdue, Note::EngineRestarted] {
         annotations.labels.remove(note.label());
     }
+    annotations.labels.remove(reserved::UPDATE_LABEL);
     Some(annotations).filter(|rest| *rest != Annotations::default())
 }
 

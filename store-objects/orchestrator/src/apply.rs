@@ -104,6 +104,10 @@ impl Grant {
                 tx.modify::<Task>(Id::new(task), |task| note.raise(task, *value))?;
                 Ok(())
             }
+            Self::UpdateNote { task, note } => {
+                tx.modify::<Task>(Id::new(task), |task| note.write(task))?;
+                Ok(())
+            }
         }
     }
 }

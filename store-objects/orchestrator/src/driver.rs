@@ -204,7 +204,7 @@ where
         store.batch_each(&plan.grants, |tx, grant| {
             check(tx)?;
             let content = match grant {
-                Grant::Note { .. } => Content::Status,
+                Grant::Note { .. } | Grant::UpdateNote { .. } => Content::Status,
                 _ => Content::Data,
             };
             let fits = Orchestration::write(tx, |tx| {

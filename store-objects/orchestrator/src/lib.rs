@@ -27,6 +27,8 @@ mod ordered;
 
 mod runs;
 
+mod update_note;
+
 mod plan;
 
 mod apply;

@@ -12,6 +12,8 @@ use store_objects::wire::{
     TaskSpec, TaskState, UpdateStatus, Version,
 };
 
+use crate::update_note::UpdateNote;
+
 /// Reason for a service whose tasks cannot be created or replaced.
 pub(crate) const TOO_LARGE: &str = "the tasks are too large for the log; make the service's spec smaller, for example with configs";
 
@@ -163,6 +165,8 @@ pub(crate) enum Grant {
         note: Note,
         value: Duration,
     },
+    /// Replaces the note of any earlier update.
+    UpdateNote { task: String, note: UpdateNote },
 }
 
 impl Change {

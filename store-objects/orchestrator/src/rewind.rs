@@ -12,11 +12,12 @@ use store_core::{
     BaseOf, Changes, Query, Read as _, Schema, Store, TransactionError, UpdateError, WriteTx,
 };
 use store_objects::wire::{Node, Service, Task};
-use store_objects::{Id, Orchestration};
+use store_objects::{Id, Orchestration, task};
 
 use crate::completion::modify_service;
 use crate::control_loop::View;
 use crate::tasks::{created, reached, updated};
+use crate::update_note::UpdateNote;
 
 /// Corrects the times of tasks, updates and nodes that are later than `now`, and keeps their order. Call it before the loops are resumed,
 /// and resume them whenever the clock goes back. [`start`](crate::start) does both.
@@ -45,6 +46,15 @@ where
     let stamps = stamps(&view, now);
     // No later than any corrected time, so that a task still ends before its successor is created.
     let first = now - Duration::from_nanos(stamps.len() as u64);
+    let notes = notes(&view, &stamps);
+    if !notes.is_empty() {
+        store.batch_each(&notes, |tx, (task, note)| {
+            Orchestration::write(tx, |tx| {
+                tx.modify::<Task>(Id::new(task), |it| note.write(it))
+                    .map(drop)
+            })
+        })?;
+    }
     if !stamps.is_empty() {
         store.batch_each(&stamps, |tx, (time, stamped)| {
             Orchestration::write(tx, |tx| stamped.set(tx, *time, first))
@@ -62,7 +72,7 @@ fn stamps(view: &View, now: SystemTime) -> Vec<(SystemTime, Stamped<'_>)> {
     let updates = view.find(Query::<Service>::all()).filter_map(|service| {
         let started_at = service.update_status.as_ref()?.started_at?;
         let started_at = SystemTime::try_from(started_at).ok()?;
-        (started_at > now).then_some((started_at, Stamped::Update(&service.id)))
+        (started_at > now).then_some((started_at, Stamped::Update(&service.id, started_at)))
     });
     let nodes = view.find(Query::<Node>::all()).filter_map(|node| {
         let created_at = SystemTime::try_from(node.meta?.created_at?).ok()?;
@@ -77,11 +87,37 @@ fn stamps(view: &View, now: SystemTime) -> Vec<(SystemTime, Stamped<'_>)> {
     stamps
 }
 
+/// Returns the notes of the updates among `stamps`, each with the ID of its task, and with the corrected time.
+///
+/// The notes that complete a record come first. So if the leader fails in between, the next one finds no complete record, and writes it anew.
+fn notes<'a>(view: &'a View, stamps: &[(SystemTime, Stamped<'_>)]) -> Vec<(&'a str, UpdateNote)> {
+    let mut notes = Vec::new();
+    for (started_at, stamped) in stamps {
+        let Stamped::Update(id, before) = stamped else {
+            continue;
+        };
+        for task in view.find(task::BY_SERVICE.eq(Id::new(id))) {
+            let note = UpdateNote::of(task, *before);
+            notes.extend(note.map(|note| {
+                (
+                    &*task.id,
+                    UpdateNote {
+                        started_at: *started_at,
+                        ..note
+                    },
+                )
+            }));
+        }
+    }
+    notes.sort_by_key(|(_, note)| note.slots.is_none());
+    notes
+}
+
 /// What began at a stored time. An update sorts before the tasks that it creates at the same time.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Stamped<'a> {
-    /// The update of the service with this ID.
-    Update(&'a str),
+    /// The update of the service with this ID, and its stored time.
+    Update(&'a str, SystemTime),
     Task(&'a str),
     Node(&'a str),
 }
@@ -94,7 +130,7 @@ impl Stamped<'_> {
         now: SystemTime,
     ) -> Result<(), UpdateError> {
         match *self {
-            Self::Update(id) => {
+            Self::Update(id, _) => {
                 modify_service(tx, id, now, |service| {
                     if let Some(status) = &mut service.update_status {
                         status.started_at = Some(began.into());

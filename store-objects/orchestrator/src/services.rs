@@ -8,6 +8,7 @@
 
 mod pauses;
 mod progress;
+mod record;
 mod replicas;
 mod restart;
 mod rollout;
@@ -41,6 +42,7 @@ use crate::slot_key::{SlotKey, is_per_node};
 use crate::tasks::{
     ASSIGNED, READY, REMOVE, RUNNING, has_ended, is_wanted, may_run, observed, reason,
 };
+use crate::update_note::UpdateNote;
 use crate::work::Scan as _;
 
 /// Gives each service its tasks, and replaces those that end, lose their node or become outdated.
@@ -210,6 +212,9 @@ impl ControlLoop for Services {
     fn observe(&mut self, event: &Event<Orchestration>) {
         if let Some(change) = event.of::<Task>() {
             let task = change.object();
+            if old(&change).is_some_and(|old| UpdateNote::is_completed_by(old, task)) {
+                self.changed.insert(task.service_id.clone());
+            }
             // A task without a service is a container that a user attached to a network.
             if !task.service_id.is_empty() && (self.observe_task(&change) || self.is_updating(task))
             {
@@ -268,12 +273,9 @@ pub(crate) fn decisive_tasks<'a>(view: &View, tasks: &[&'a Task]) -> Option<[Opt
     let (pauses, ids) = (Pauses::default(), IdSource::new());
     let target = Target::new(view, service, SystemTime::UNIX_EPOCH, &pauses, &ids)?;
     let [decisive, of_node] = if let Some(started_at) = target.update_start() {
-        // Only the old task shows a new leader that a failure on its node counts.
         let verdict = verdict::judge(&target, started_at, tasks);
-        [
-            verdict.map(|it| it.task),
-            target.task_before_update(tasks, started_at),
-        ]
+        let noted = target.note(tasks);
+        [verdict.map(|it| it.task), noted.map(|(task, _)| task)]
     } else {
         // An old task that works would make room for a successor if no attempt showed that the release has had its turn.
         let has_old_task = tasks

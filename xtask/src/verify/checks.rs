@@ -155,11 +155,11 @@ fn control_loops() -> Result<Check> {
     let seeds = [
         ("clocks", "20"),
         ("evenness", "60"),
+        ("global_updates", "20"),
         ("harmless", "40"),
         ("healthy", "6"),
         ("sizes", "10"),
         ("stories", "8"),
-        ("unjudged", "20"),
     ];
     let mut commands = Vec::new();
     for (module, seeds) in seeds {

@@ -17,12 +17,18 @@ pub(super) struct Progress {
     used: BTreeSet<SlotKey>,
     /// Those of them whose failures count.
     judged: BTreeSet<SlotKey>,
-    /// The slots that have a [`Pace`] other than `Done`.
+    /// The judged slots that have a [`Pace`] other than `Done`.
     unsettled: BTreeSet<SlotKey>,
     busy: BTreeSet<SlotKey>,
     stranded: BTreeSet<SlotKey>,
-    /// The slots that have run the release, have failed, or have a node for it.
+    /// The judged slots that have run the release, have failed, or have a node for it.
     tried: BTreeSet<SlotKey>,
+    passed: BTreeSet<SlotKey>,
+    /// The judged slots without a verdict whose node takes no tasks for now.
+    awaited: BTreeSet<SlotKey>,
+    /// Like `tried` and `unsettled`, for the slots outside the update. They matter only if it [has no slot](Self::has_no_slot).
+    tried_outside: BTreeSet<SlotKey>,
+    unsettled_outside: BTreeSet<SlotKey>,
     /// The slots in which no task with the current spec runs or has exited with 0, apart from the excused slots.
     lacking: BTreeSet<SlotKey>,
     /// The task that has failed each slot, with its reason: in this update, and for good before it was resumed.
@@ -41,10 +47,15 @@ pub(super) struct Progress {
 pub(super) enum Part {
     /// It takes its turn, and its failure counts.
     Judged,
-    /// It only takes its turn, because no judged node takes tasks.
-    Paced,
-    /// It has no effect on the update. Its old task stays until the update has completed.
-    None,
+    /// It gets the current spec at once, and has no effect on the judged slots.
+    Outside,
+}
+
+/// What the tasks of a slot say about the release.
+pub(super) struct Outcome {
+    pub(super) has_passed: bool,
+    /// As in [`Progress::failed`].
+    pub(super) failures: [Option<String>; 2],
 }
 
 /// Whether a slot holds up the update.
@@ -88,12 +99,24 @@ impl Progress {
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        self.unsettled.is_empty() && self.outdated.first().is_none()
+        self.unsettled.is_empty()
+            && self.outdated.first().is_none()
+            && (self.unsettled_outside.is_empty() || !self.has_no_slot())
     }
 
     /// Whether some slot can say something about the release.
     pub(super) fn is_tried(&self) -> bool {
-        !self.tried.is_empty()
+        !self.tried.is_empty() || (self.has_no_slot() && !self.tried_outside.is_empty())
+    }
+
+    /// Whether only an absent node can still show that the release works.
+    pub(super) fn awaits_node(&self) -> bool {
+        self.is_complete() && self.passed.is_empty() && !self.awaited.is_empty()
+    }
+
+    /// Whether no judged slot has tried the release, or ever will. The update then completes once another node has tried it.
+    fn has_no_slot(&self) -> bool {
+        self.tried.is_empty() && self.judged.is_empty() && self.awaited.is_empty()
     }
 
     pub(super) const fn stranded(&self) -> &BTreeSet<SlotKey> {
@@ -110,11 +133,12 @@ impl Progress {
         (key, slot): (&SlotKey, &Slot<'_>),
         part: Part,
         pace: Pace,
-        failures: [Option<String>; 2],
+        outcome: Outcome,
     ) {
-        let has_failed = failures.iter().any(Option::is_some);
-        for (failed, failure) in self.failed.iter_mut().zip(failures) {
-            match failure {
+        let is_judged = part == Part::Judged;
+        let has_verdict = outcome.has_passed || outcome.failures.iter().any(Option::is_some);
+        for (failed, failure) in self.failed.iter_mut().zip(outcome.failures) {
+            match failure.filter(|_| is_judged) {
                 Some(failure) => failed.insert(key.clone(), failure),
                 None => failed.remove(key),
             };
@@ -127,17 +151,26 @@ impl Progress {
         let is_lacking = is_used && !has_spec && !self.is_excused(key);
         let waits = waiting(target, slot).is_some_and(|task| observed(task) == PENDING);
         let has_node = !waits && target.room(key) == Room::Open;
+        let is_tried = has_verdict || (is_used && (has_spec || has_node));
+        let is_awaited = is_judged && !has_verdict && target.is_away(key, &slot.tasks);
         for (set, is_member) in [
-            (
-                &mut self.tried,
-                is_used && part != Part::None && (has_spec || has_failed || has_node),
-            ),
-            (&mut self.stranded, pace == Pace::Stranded),
             (&mut self.used, is_used),
-            (&mut self.judged, is_used && part == Part::Judged),
             (&mut self.lacking, is_lacking),
-            (&mut self.unsettled, pace != Pace::Done),
-            (&mut self.busy, matches!(pace, Pace::Busy | Pace::Stranded)),
+            (&mut self.judged, is_judged && is_used),
+            (&mut self.tried, is_judged && is_tried),
+            (&mut self.passed, is_judged && outcome.has_passed),
+            (&mut self.awaited, is_awaited),
+            (&mut self.stranded, is_judged && pace == Pace::Stranded),
+            (&mut self.unsettled, is_judged && pace != Pace::Done),
+            (
+                &mut self.busy,
+                is_judged && matches!(pace, Pace::Busy | Pace::Stranded),
+            ),
+            (&mut self.tried_outside, !is_judged && is_tried),
+            (
+                &mut self.unsettled_outside,
+                !is_judged && pace != Pace::Done,
+            ),
         ] {
             if is_member {
                 set.insert(key.clone());
@@ -145,7 +178,7 @@ impl Progress {
                 set.remove(key);
             }
         }
-        let is_outdated = part != Part::None && matches!(slot.content, Content::Outdated);
+        let is_outdated = is_judged && matches!(slot.content, Content::Outdated);
         let turn = is_outdated.then(|| {
             (
                 slot.is_placed(target),

@@ -6,11 +6,11 @@
 //! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of
 //! each task that stops. As many new tasks may then wait without holding up the update.
 //!
-//! Only a request begins an update. So it also begins one for an old task on a paused node. If that update has completed when the
-//! node returns, the slot gets the current spec at once, and the status stays.
+//! A global update judges only the slots in its [`record`]. Any other node gets the current spec as soon as it takes tasks.
+//!
+//! Only a request begins an update. So it also begins one for an old task on a paused node, although it does not judge that node.
 
 use std::collections::BTreeSet;
-use std::mem::take;
 use std::time::{Duration, SystemTime};
 
 use store_objects::notes::Note;
@@ -21,7 +21,8 @@ use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, TaskState, UpdateStatus};
 use store_specs::{has_same_previous_release, is_same_task, rollback_obstacle};
 
-use super::progress::{Pace, Part, Progress};
+use super::progress::{Outcome, Pace, Part, Progress};
+use super::record;
 use super::replicas::tasks_wanted;
 use super::slot::{Content, Slot};
 use super::slots::Slots;
@@ -33,6 +34,7 @@ use crate::tasks::{
     ASSIGNED, PENDING, RUNNING, after, created, ended_by_itself, is_refused, is_wanted, may_run,
     observed, reached, updated,
 };
+use crate::update_note::Role;
 
 /// How long a new task may wait for a node before its slot counts as failed. The scheduler needs milliseconds, if there is a node.
 const PLACEMENT_MAX: Duration = Duration::from_mins(1);
@@ -52,17 +54,14 @@ pub(super) struct Rollout {
     unplaced: BTreeSet<SlotKey>,
     /// The slots in which the new spec had failed before a paused update was resumed. No other task stops until they are done.
     suspects: BTreeSet<SlotKey>,
-    /// The nodes that took tasks and had an old one when a global update began, or when this leader took it over. Any other node would have
-    /// got a task without the update, too. Only [`Rollout::part_of`] decides what follows from that.
-    judged_nodes: BTreeSet<SlotKey>,
-    /// Whether none of them took tasks at the last check of all slots. As with Docker, the update then goes on with the other nodes.
-    lacks_judged_node: bool,
+    /// The number of slots that a global update has recorded.
+    recorded: Option<usize>,
     pub(super) progress: Progress,
 }
 
 impl Rollout {
     /// Begins or continues the update of a service: creates new tasks in the slots whose turn it is. Returns `None` if there is
-    /// nothing to update, or the update is paused.
+    /// nothing to update, the update is paused, or its record is not stored yet.
     ///
     /// `slots` must have the slots that have changed since the last call. Without an earlier call for this update, it must have all.
     pub(super) fn advance(
@@ -72,6 +71,7 @@ impl Rollout {
     ) -> Option<Self> {
         let target = slots.target;
         let state = target.update_state();
+        let is_global = matches!(target.mode, Mode::Global(_));
         let Some(started_at) = target.update_start() else {
             let has_work = || {
                 slots
@@ -88,12 +88,20 @@ impl Rollout {
             };
             // Tasks are replaced only once the status is stored. If a request overtakes it, they would be replaced unwatched.
             set_status(target, plan, state, message);
-            return Some(Self::new((state, target.now), slots));
+            if is_global {
+                record(slots, target.now, plan);
+                return None;
+            }
+            return Self::new((state, target.now), slots);
         };
         let status = (state, started_at);
-        let mut rollout = before
-            .filter(|before| before.status == status)
-            .unwrap_or_else(|| Self::new(status, slots));
+        let before = before.filter(|before| before.status == status);
+        let Some(mut rollout) = before.or_else(|| Self::new(status, slots)) else {
+            // A rollback has its status first. The note that completes the record causes the next check of all slots.
+            record(slots, started_at, plan);
+            slots.assessed.values_mut().for_each(Slot::spare_old_task);
+            return None;
+        };
         if target.is_job() {
             // A rollback only begins a new run. The ends of its tasks are a matter of the restart policy.
             rollout.complete(target, plan);
@@ -103,6 +111,14 @@ impl Rollout {
         if rollout.fail(target, plan) {
             slots.assessed.values_mut().for_each(Slot::spare_old_task);
             return None;
+        }
+        for (key, slot) in &mut slots.assessed {
+            if matches!(slot.content, Content::Outdated)
+                && part_of(target, key, slot) == Part::Outside
+            {
+                slot.take_turn(target, key);
+                rollout.note(target, key, slot, plan);
+            }
         }
         let mut permits =
             match usize::try_from(target.update_config().parallelism).unwrap_or(usize::MAX) {
@@ -121,8 +137,9 @@ impl Rollout {
             permits -= usize::from(rollout.note(target, &key, slot, plan) == Pace::Busy);
         }
         let is_idle = matches!(target.mode, Mode::Replicated(mode) if mode.replicas == 0);
-        let waits =
-            !rollout.progress.stranded().is_empty() || !(rollout.progress.is_tried() || is_idle);
+        let waits = !rollout.progress.stranded().is_empty()
+            || rollout.progress.awaits_node()
+            || !(rollout.progress.is_tried() || is_idle);
         if waits || !rollout.progress.is_complete() {
             tell_wait(target, plan, waits);
             return Some(rollout);
@@ -133,27 +150,12 @@ impl Rollout {
         None
     }
 
-    /// Returns the part that a slot has in the update. The ratio of failures, the parallelism and every wait follow it.
-    fn part_of(&self, key: &SlotKey) -> Part {
-        match key {
-            SlotKey::Number(_) => Part::Judged,
-            SlotKey::Node(_) if self.judged_nodes.contains(key) => Part::Judged,
-            SlotKey::Node(_) if self.lacks_judged_node => Part::Paced,
-            SlotKey::Node(_) => Part::None,
-        }
-    }
-
-    /// Whether the slots get other parts, so that the next step needs them all.
-    pub(super) fn has_new_parts(&self, target: &Target<'_>) -> bool {
-        let mut judged = self.judged_nodes.iter();
-        self.lacks_judged_node == judged.any(|key| target.room(key) == Room::Open)
-    }
-
     /// Pauses the update or rolls it back, if too many of its slots have failed. Returns whether it does. A rollback that fails is paused.
     fn fail(&self, target: &Target<'_>, plan: &mut Plan) -> bool {
         let config = target.update_config();
         let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
-        let allowed = f64::from(config.max_failure_ratio) * count(self.progress.judged());
+        let slots = self.recorded.unwrap_or_else(|| self.progress.judged());
+        let allowed = f64::from(config.max_failure_ratio) * count(slots);
         let goes_on = config.failure_action == i32::from(FailureAction::Continue);
         let Some((_, task)) = self
             .progress
@@ -213,18 +215,18 @@ impl Rollout {
         set_status(target, plan, state, &message);
     }
 
-    /// Reads the state of an update from all slots.
-    fn new(status: (UpdateState, SystemTime), slots: &Slots<'_>) -> Self {
+    /// Reads the state of an update from all slots. Returns `None` if it is global, and its record is incomplete.
+    fn new(status: (UpdateState, SystemTime), slots: &Slots<'_>) -> Option<Self> {
         let (target, (state, started_at)) = (slots.target, status);
-        let had_no_room = |slot: &Slot<'_>| {
-            let old = slot.tasks.iter().rfind(|task| target.is_outdated(task));
-            match old {
-                Some(old) => old.node_id.is_empty() || waits_unplaced(target, slot, started_at),
-                None => {
-                    slot.tasks.iter().all(|task| observed(task) < ASSIGNED)
-                        && matches!(slot.content, Content::New | Content::Current(_))
-                }
-            }
+        let recorded = match target.mode {
+            Mode::Global(_) => Some(record::count(slots, started_at)?),
+            _ => None,
+        };
+        let is_unplaced = |slot: &Slot<'_>| match recorded {
+            Some(_) => target
+                .note(&slot.tasks)
+                .is_some_and(|(_, it)| it.role == Role::Unplaced),
+            None => had_no_room(target, slot, started_at),
         };
         let is_suspect = |slot: &Slot<'_>| {
             let has_ended = |task: &&Task| {
@@ -236,30 +238,19 @@ impl Rollout {
             let selected = slots.assessed.iter().filter(|(_, slot)| is_selected(slot));
             selected.map(|(key, _)| key.clone()).collect()
         };
-        let judged = slots.assessed.iter().filter(|(key, slot)| {
-            matches!(key, SlotKey::Node(_))
-                && target.room(key) == Room::Open
-                && target.task_before_update(&slot.tasks, started_at).is_some()
-        });
-        let judged_nodes: BTreeSet<_> = judged.map(|(key, _)| key.clone()).collect();
-        Self {
+        Some(Self {
             status,
-            lacks_judged_node: judged_nodes.is_empty(),
-            judged_nodes,
-            unplaced: select(&had_no_room),
+            unplaced: select(&is_unplaced),
             suspects: select(&is_suspect),
+            recorded,
             progress: Progress::default(),
-        }
+        })
     }
 
     /// Notes the assessed slots in the progress. Replaces their outdated tasks that have no room.
     fn note_all(&mut self, slots: &mut Slots<'_>, plan: &mut Plan) {
         let target = slots.target;
         if slots.is_whole {
-            self.lacks_judged_node ^= self.has_new_parts(target);
-            let mut unplaced = take(&mut self.unplaced);
-            unplaced.retain(|key| self.part_of(key) != Part::None);
-            self.unplaced = unplaced;
             self.progress = Progress::default();
             self.suspects.retain(|key| slots.assessed.contains_key(key));
         }
@@ -268,7 +259,7 @@ impl Rollout {
             if is_unplaced {
                 slot.replace(target, key);
             }
-            if self.part_of(key) != Part::None {
+            if part_of(target, key, slot) == Part::Judged {
                 if is_unplaced || (matches!(slot.content, Content::New) && slot.tasks.is_empty()) {
                     self.unplaced.insert(key.clone());
                 }
@@ -298,18 +289,15 @@ impl Rollout {
         slot: &mut Slot<'_>,
         plan: &mut Plan,
     ) -> Pace {
-        let (content, part) = (slot.content, self.part_of(key));
-        let verdict = match content {
-            Content::Empty | Content::Outdated => None,
+        let (content, part) = (slot.content, part_of(target, key, slot));
+        let verdict = match (content, key) {
+            // A node keeps its verdict when it leaves.
+            (Content::Empty, SlotKey::Number(_)) | (Content::Outdated, _) => None,
             _ => judge(target, self.status.1, &slot.tasks),
         };
         let pace = match (verdict.as_ref().map(|verdict| verdict.delay), content) {
-            // Only to note how long its task has run, which makes the release good.
-            (None, Content::Current(task)) if part == Part::None && observed(task) == RUNNING => {
-                watch(target, slot, task, plan);
-                Pace::Done
-            }
-            _ if part == Part::None => Pace::Done,
+            (_, Content::Empty) => Pace::Done,
+            (_, Content::Current(task)) if part == Part::Outside && is_refused(task) => Pace::Done,
             (Some((since, left)), _)
                 if slot.waits_for(target, target.pauses.after(since, left)) =>
             {
@@ -324,21 +312,49 @@ impl Rollout {
         };
         if let Content::Current(task) = content
             && is_refused(task)
+            && part == Part::Judged
             && pace != Pace::Stranded
             && slot.is_placed(target)
         {
             // Other services may leave room that the task can use once its predecessor stops.
             poll(target, slot, Duration::from_secs(1));
         }
-        if pace == Pace::Done {
+        if pace == Pace::Done || part == Part::Outside {
             self.suspects.remove(key);
         }
         let earlier = || earlier_failure(target, slot).filter(|_| verdict.is_none());
-        let failures = [verdict.as_ref().and_then(Verdict::failure), earlier()];
-        let failures = failures.map(|failure| failure.filter(|_| part == Part::Judged));
-        self.progress
-            .note(target, (key, slot), part, pace, failures);
+        let outcome = Outcome {
+            has_passed: verdict.as_ref().is_some_and(|it| !it.has_failed),
+            failures: [verdict.as_ref().and_then(Verdict::failure), earlier()],
+        };
+        self.progress.note(target, (key, slot), part, pace, outcome);
         pace
+    }
+}
+
+fn part_of(target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) -> Part {
+    match key {
+        SlotKey::Node(_) if !target.judges(&slot.tasks) => Part::Outside,
+        _ => Part::Judged,
+    }
+}
+
+fn record(slots: &Slots<'_>, started_at: SystemTime, plan: &mut Plan) {
+    let target = slots.target;
+    let lacks_room =
+        |slot: &Slot<'_>| waits_outdated(target, slot) || had_no_room(target, slot, started_at);
+    record::write(slots, started_at, lacks_room, plan);
+}
+
+/// Whether the tasks of a slot show that it had no room before the update.
+fn had_no_room(target: &Target<'_>, slot: &Slot<'_>, started_at: SystemTime) -> bool {
+    let old = slot.tasks.iter().rfind(|task| target.is_outdated(task));
+    match old {
+        Some(old) => old.node_id.is_empty() || waits_unplaced(target, slot, started_at),
+        None => {
+            slot.tasks.iter().all(|task| observed(task) < ASSIGNED)
+                && matches!(slot.content, Content::New | Content::Current(_))
+        }
     }
 }
 

@@ -70,11 +70,12 @@ impl<'a> Slot<'a> {
             is_vacating,
         };
         slot.content = match target.room(key) {
-            Room::Gone => {
+            // The update under way still needs the verdict of its slot.
+            Room::Gone if target.note(&slot.tasks).is_none() => {
                 slot.remove();
                 Content::Empty
             }
-            Room::Closed => {
+            Room::Gone | Room::Closed => {
                 slot.stop(|task| observed(task) != COMPLETE || !target.is_job());
                 Content::Empty
             }
@@ -198,6 +199,11 @@ impl<'a> Slot<'a> {
         if self.tasks.last().is_some_and(is_stuck) {
             self.stop(|task| !has_ended(task) && target.health(task) != Health::Fine);
         }
+    }
+
+    /// Returns the old task, or else the newest. Neither the slot's turn nor the reaper's current plan removes it.
+    pub(super) fn holder(&self) -> Option<&'a Task> {
+        self.old.or_else(|| self.tasks.last().copied())
     }
 
     pub(super) const fn has_old_task(&self) -> bool {

@@ -30,9 +30,8 @@ use crate::nodes::{accepts_tasks, has_availability, has_state};
 use crate::plan::Grant;
 use crate::scheduler::room::Successor;
 use crate::slot_key::SlotKey;
-use crate::tasks::{
-    ASSIGNED, REJECTED, created, duration, ended_by_itself, is_wanted, may_run, observed, updated,
-};
+use crate::tasks::{ASSIGNED, REJECTED, created, duration, is_wanted, may_run, observed};
+use crate::update_note::{Role, UpdateNote};
 use crate::work::{Scan as _, count_step};
 
 /// One service during one plan.
@@ -176,27 +175,30 @@ impl<'a> Target<'a> {
             .is_some_and(|start| created(task) >= start)
     }
 
-    /// Returns the task that held a slot when the update began: it was still to run, or it was the last one and had ended by itself.
-    ///
-    /// `slot` has the tasks of the slot, oldest first.
-    pub(super) fn task_before_update<'t>(
-        &self,
-        slot: &[&'t Task],
-        start: SystemTime,
-    ) -> Option<&'t Task> {
-        // The clock may stand still in a program's tests.
-        let is_earlier = |task: &&Task| created(task) < start || self.is_outdated(task);
-        let last = slot.iter().copied().rfind(is_earlier)?;
-        let was_wanted =
-            |task: &&Task| is_earlier(task) && (is_wanted(task) || updated(task) >= start);
-        let wanted = slot.iter().copied().rfind(was_wanted);
-        wanted.or_else(|| ended_by_itself(last).then_some(last))
+    /// Returns the note that the update under way has left in a slot, with its task.
+    pub(super) fn note<'t>(&self, slot: &[&'t Task]) -> Option<(&'t Task, UpdateNote)> {
+        UpdateNote::find(slot, self.update_start()?)
+    }
+
+    /// Whether the update under way judges a node, given the service's tasks there.
+    pub(super) fn judges(&self, slot: &[&Task]) -> bool {
+        self.note(slot)
+            .is_some_and(|(_, note)| note.role != Role::Outside)
+    }
+
+    /// Whether a judged node takes no tasks, but may do so again. A node that a later request has excluded never will.
+    pub(super) fn is_away(&self, key: &SlotKey, slot: &[&Task]) -> bool {
+        // The noted task adopts all constraints that its node meets.
+        let has_met = |task: &Task| {
+            constraints(task.spec.as_deref()) == constraints(self.spec.task.as_deref())
+        };
+        matches!(self.room(key), Room::Paused | Room::Closed)
+            && self.note(slot).is_some_and(|(task, _)| has_met(task))
     }
 
     /// Whether a task is an attempt of the last update on its node.
     pub(super) fn is_attempt(&self, task: &Task) -> bool {
-        task.service_id == self.service.id
-            && self.is_of_last_update(task)
+        self.is_of_last_update(task)
             && !self.is_outdated(task)
             && (observed(task) >= ASSIGNED || Note::Overdue.of(task).is_some())
     }
@@ -244,19 +246,24 @@ impl<'a> Target<'a> {
             && !self.blocks_late_successor(old)
     }
 
-    /// Whether a global update has completed without the node of an old task, and the successor does not fit beside that task.
+    /// Whether an old task of a global service is replaced outside an update, and the successor does not fit beside that task.
     ///
     /// With `start-first`, the successor would then wait for ever, and no status would say so. But if the release has had an attempt on
     /// that node, the old task is all that works there, so it stays.
     fn blocks_late_successor(&self, old: &Task) -> bool {
         let node = Id::new(&old.node_id);
+        let is_outside = || {
+            let key = SlotKey::Node(old.node_id.clone());
+            let tasks = self.view.scan(key.tasks(&self.service.id));
+            let slot: Vec<_> = tasks.map(|task| &**task).collect();
+            self.room(&key) == Room::Open
+                && !self.judges(&slot)
+                && !slot.iter().any(|it| self.is_attempt(it))
+        };
         matches!(self.mode, Mode::Global(_))
-            && self.is_complete()
+            && (self.is_complete() || self.update_start().is_some())
             && self.is_outdated(old)
-            && !self
-                .view
-                .scan(task::BY_NODE.eq(node))
-                .any(|it| self.is_attempt(it))
+            && is_outside()
             && !self
                 .successor(self.spec, &|_| false)
                 .fit_together(1, self.view.get(node).into_iter())

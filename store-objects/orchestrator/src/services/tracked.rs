@@ -97,10 +97,6 @@ impl Tracked {
         let may_begin = self.rollout.is_none() && !target.is_paused();
         if (may_begin && slots.assessed.values().any(is_outdated))
             || self.occupancy.exceeds(&target.mode)
-            || self
-                .rollout
-                .as_ref()
-                .is_some_and(|it| it.has_new_parts(target))
         {
             return self.check_all(target, plan);
         }

@@ -7,6 +7,7 @@ mod jobs;
 mod networks;
 mod node_events;
 mod placement;
+mod records;
 mod replicated;
 mod requests;
 mod retries;

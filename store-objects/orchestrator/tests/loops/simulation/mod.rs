@@ -13,6 +13,7 @@ mod clocks;
 mod delays;
 mod endings;
 mod evenness;
+mod global_updates;
 mod harmless;
 mod healthy;
 mod releases;
@@ -20,7 +21,6 @@ mod scarcity;
 mod sizes;
 mod stories;
 mod summaries;
-mod unjudged;
 mod users;
 mod workers;
 

@@ -18,7 +18,7 @@ use std::{iter, mem};
 
 use orchestrator::{ControlLoop as _, Manager, Plan, commit, update_spec_at};
 use proposer::Follower;
-use proposer::testing::Minimal;
+use proposer::testing::{Minimal, Random};
 use store_core::{
     AbortReason, Changes, Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions,
     Subscription, TransactionError, Watch,
@@ -36,7 +36,7 @@ use store_objects::wire::{
     ReplicatedService, RestartPolicy, Service, ServiceSpec, Shared, SpreadOver, Task, TaskSpec,
     TaskState, TaskStatus, UpdateStatus, Version, task_spec,
 };
-use store_objects::{Id, IdSource, Orchestration, task};
+use store_objects::{Id, IdSource, Orchestration, reserved, task};
 
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MILLISECOND: Duration = Duration::from_millis(1);
@@ -49,6 +49,8 @@ pub type TestStore = Store<Orchestration>;
 pub struct Cluster {
     pub store: TestStore,
     pub clock: Arc<Mutex<SystemTime>>,
+    /// If set, the leader often fails between two writes.
+    pub crashes: Option<Random>,
     manager: Manager,
     events: Subscription<Orchestration>,
     wake_at: Option<SystemTime>,
@@ -108,6 +110,7 @@ impl Cluster {
         let cluster = Self {
             store,
             clock,
+            crashes: None,
             manager,
             events,
             wake_at: None,
@@ -218,6 +221,11 @@ impl Cluster {
         if !has_changed && self.wake_at.is_some_and(|time| time > now) {
             return false;
         }
+        let writes = self.crashes.as_mut().map(|random| random.below(12));
+        if let Some(writes @ ..4) = writes {
+            self.crash(writes);
+            return true;
+        }
         self.plan() || has_changed
     }
 
@@ -283,6 +291,21 @@ impl Cluster {
             .view_and_watch(Watch::everything().with_capacity(1 << 20));
         self.manager.resume(&view);
         (self.events, self.wake_at) = (events, None);
+    }
+
+    /// Another leader takes over from one of release 0.2.13, which records no slots.
+    pub fn take_over_without_record(&mut self, service: &str) {
+        let forget = |task: &mut Task| {
+            let labels = &mut task.annotations.get_or_insert_default().labels;
+            labels.remove(reserved::UPDATE_LABEL);
+        };
+        for task in self.tasks(service) {
+            self.store
+                .update(|tx| tx.modify(task.key(), forget))
+                .unwrap();
+        }
+        self.change_leader();
+        self.settle();
     }
 
     /// Reports the state of a task, like its worker.

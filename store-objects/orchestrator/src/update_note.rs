@@ -19,6 +19,8 @@ pub(crate) enum Role {
     Judged,
     /// The node is judged, but had no room for its old task.
     Unplaced,
+    /// The node is judged, although the leader that began the update may not have counted it.
+    Inherited,
     /// No node is judged, and this note only completes the record.
     Outside,
 }
@@ -28,6 +30,7 @@ impl Role {
         match self {
             Self::Judged => "judged",
             Self::Unplaced => "unplaced",
+            Self::Inherited => "inherited",
             Self::Outside => "outside",
         }
     }
@@ -44,7 +47,7 @@ impl UpdateNote {
         let mut parts = label.split('/');
         let start = Duration::from_nanos(parts.next()?.parse().ok()?);
         let name = parts.next()?;
-        let mut roles = [Role::Judged, Role::Unplaced, Role::Outside].into_iter();
+        let mut roles = [Role::Judged, Role::Unplaced, Role::Inherited, Role::Outside].into_iter();
         Some(Self {
             started_at: SystemTime::UNIX_EPOCH + start,
             role: roles.find(|it| it.name() == name)?,
@@ -87,6 +90,7 @@ mod tests {
         for (label, role, slots) in [
             ("5000000000/judged", Role::Judged, None),
             ("5000000000/unplaced/3", Role::Unplaced, Some(3)),
+            ("5000000000/inherited", Role::Inherited, None),
             ("5000000000/outside/0", Role::Outside, Some(0)),
         ] {
             let mut stored = Task::default();

@@ -37,24 +37,25 @@ pub(super) fn write(
     plan: &mut Plan,
 ) {
     let target = slots.target;
+    // A release before 0.2.14 records nothing. If it has already created tasks, any node may have been a slot of its update, or not.
+    let mut tasks = slots.assessed.values().flat_map(|slot| &slot.tasks);
+    let is_inherited =
+        target.update_start().is_some() && tasks.any(|task| !is_earlier(target, task, started_at));
     let mut notes = Vec::new();
     let mut others = Vec::new();
     for (key, slot) in &slots.assessed {
         // An earlier leader may have written a part of the record.
-        let noted =
+        let written =
             UpdateNote::find(&slot.tasks, started_at).filter(|(_, it)| it.role != Role::Outside);
         let Some(task) = slot.holder() else { continue };
-        match noted {
+        match written {
             Some((task, note)) => notes.push((task, note.role)),
             None if !awaits_turn(target, (key, slot), started_at) => others.push(task),
+            None if is_inherited => notes.push((task, Role::Inherited)),
             None if lacks_room(slot) => notes.push((task, Role::Unplaced)),
             None => notes.push((task, Role::Judged)),
         }
     }
-    // A release before 0.2.14 has recorded nothing. If it has replaced tasks, any node may have been a slot of its update.
-    let is_inherited = others
-        .iter()
-        .any(|task| !is_earlier(target, task, started_at));
     let count = notes.len() + if is_inherited { others.len() } else { 0 };
     if notes.is_empty() {
         notes.extend(others.first().map(|task| (*task, Role::Outside)));

@@ -56,6 +56,8 @@ pub(super) struct Rollout {
     suspects: BTreeSet<SlotKey>,
     /// The number of slots that a global update has recorded.
     recorded: Option<usize>,
+    /// Whether a failure may come from a node that the update was not meant to judge. It then pauses instead of rolling back.
+    is_inherited: bool,
     pub(super) progress: Progress,
 }
 
@@ -171,6 +173,11 @@ impl Rollout {
         } else if config.failure_action != i32::from(FailureAction::Rollback) {
             let message = format!("update paused {cause}");
             set_status(target, plan, UpdateState::Paused, &message);
+        } else if self.is_inherited {
+            let message = format!(
+                "update paused {cause}; it began under an earlier release of the manager, so roll it back or resume it yourself"
+            );
+            set_status(target, plan, UpdateState::Paused, &message);
         } else if has_same_previous_release(target.service) {
             let message = format!(
                 "update paused {cause}; cannot roll back: the previous spec has the same tasks"
@@ -222,10 +229,9 @@ impl Rollout {
             Mode::Global(_) => Some(record::count(slots, started_at)?),
             _ => None,
         };
+        let role = |slot: &Slot<'_>| target.note(&slot.tasks).map(|(_, note)| note.role);
         let is_unplaced = |slot: &Slot<'_>| match recorded {
-            Some(_) => target
-                .note(&slot.tasks)
-                .is_some_and(|(_, it)| it.role == Role::Unplaced),
+            Some(_) => role(slot) == Some(Role::Unplaced),
             None => had_no_room(target, slot, started_at),
         };
         let is_suspect = |slot: &Slot<'_>| {
@@ -243,6 +249,10 @@ impl Rollout {
             unplaced: select(&is_unplaced),
             suspects: select(&is_suspect),
             recorded,
+            is_inherited: slots
+                .assessed
+                .values()
+                .any(|it| role(it) == Some(Role::Inherited)),
             progress: Progress::default(),
         })
     }

@@ -3,6 +3,7 @@
 use store_objects::defaults;
 use store_objects::wire::TaskState::{Assigned, Rejected};
 use store_objects::wire::node_spec::Availability::{Active, Drain, Pause};
+use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState::{Completed, Paused, Updating};
 use store_objects::wire::{Task, UpdateConfig};
 
@@ -116,4 +117,23 @@ fn an_update_of_an_earlier_release_keeps_its_tolerance() {
         run(&mut cluster, 3, |node| node == "n4");
         assert_eq!(cluster.update_status("web").state(), expected);
     }
+}
+
+/// That release left the old task on a node that was activated during its update.
+#[test]
+fn an_update_of_an_earlier_release_pauses_instead_of_rolling_back() {
+    let mut cluster = tolerating(&["n1", "n2"], 0.0, 1);
+    cluster.node("n2", set_availability(Pause));
+    cluster.update("web", |spec| {
+        set_image("v2")(spec);
+        spec.update
+            .as_mut()
+            .unwrap()
+            .set_failure_action(FailureAction::Rollback);
+    });
+    cluster.obey();
+    cluster.node("n2", set_availability(Active));
+    cluster.take_over_without_record("web");
+    run(&mut cluster, 3, |node| node == "n2");
+    assert_eq!(cluster.update_status("web").state(), Paused);
 }

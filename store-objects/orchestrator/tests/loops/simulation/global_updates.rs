@@ -43,12 +43,12 @@ fn any_leader_judges_the_nodes_that_took_tasks_at_the_request_and_no_others() {
 }
 
 #[test]
-fn an_update_without_a_record_ends_and_fails_only_for_a_reason() {
+fn an_update_without_a_record_ends_and_is_rolled_back_only_for_a_reason() {
     for_each_story(|story| {
         let course = story.play(true, Leaders::Upgraded);
         let last = course.last().unwrap();
         if let Some(verdict) = course.iter().find(|it| it.state != Updating) {
-            let is_justified = verdict.state == Completed || story.exceeds(story.may_fail());
+            let is_justified = !verdict.is_rolled_back || story.exceeds(story.may_fail());
             assert!(is_justified, "{verdict:?}\nin {story:?}");
         } else {
             // Only a hung task or a missing node may hold it up.
@@ -69,7 +69,10 @@ fn check_verdict(story: &Story, course: &[Sight]) {
         let failed: BTreeSet<_> = sight.failed.range(..JUDGED).copied().collect();
         let has_passed = |node: &usize| sight.started.contains(node) && !failed.contains(node);
         let awaits = |node: &usize| {
-            !sight.offered.contains(node) && !sight.removed.contains(node) && story.is_global()
+            !sight.offered.contains(node)
+                && !failed.contains(node)
+                && !sight.removed.contains(node)
+                && story.is_global()
         };
         let is_tolerated = story.update.failure_action() == FailureAction::Continue
             || !story.exceeds(failed.len());

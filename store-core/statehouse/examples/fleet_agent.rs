@@ -32,6 +32,12 @@ impl RemoteCommand for Report {
 async fn main() {
     let mut args = std::env::args().skip(1);
     let token_file = args.next().unwrap_or_default();
+    if let Err(error) = std::fs::read_to_string(&token_file) {
+        eprintln!(
+            "error: cannot read the token in {token_file:?}: {error}; the arguments are TOKEN_FILE URL..."
+        );
+        std::process::exit(1);
+    }
     match connect(token_file, args) {
         Ok(client) => match run(client).await {},
         Err(error) => eprintln!("error: {error}; the arguments are TOKEN_FILE URL..."),

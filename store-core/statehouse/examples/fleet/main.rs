@@ -15,7 +15,7 @@ use statehouse::prelude::*;
 use statehouse::service::{Shutdown, while_leading};
 use tokio::net::TcpListener;
 
-use crate::tables::{Agent, Job, Tables};
+use crate::tables::{Agent, Job, Tables, Token};
 
 /// Gives jobs to a fleet of agents
 #[derive(Parser)]
@@ -55,12 +55,16 @@ async fn run(args: Args) -> Result<(), Failure> {
     let store = open.store();
     let commands = Commands::new(store);
     let agents = routes::for_agents(store, &commands, &shutdown).merge(probes(store));
-    let page = Inspector::new(store).table::<Agent>().table::<Job>();
+    let page = Inspector::new(store)
+        .table::<Agent>()
+        .table::<Token>()
+        .table::<Job>();
     let operator =
         command_route(commands).nest_service("/inspect", page.stop_on(shutdown.begun()).router());
     let serve = async |address: &str, routes| -> Result<(), Failure> {
         let listener = TcpListener::bind(address).await;
         let listener = listener.map_err(|error| format!("cannot listen at {address}: {error}"))?;
+        println!("listening at {address}");
         Ok(axum::serve(listener, routes)
             .with_graceful_shutdown(shutdown.begun())
             .await?)

@@ -80,7 +80,7 @@ async fn report(
     headers: HeaderMap,
     Json(report): Json<Report>,
 ) -> Result<Response, HttpError> {
-    // All clients share the receipts. With the name in quotes, no agent can write another one's ID.
+    // All clients share the receipts, so `r1` of the agent `ant` becomes `"ant"r1`. The whole ID may have 128 bytes.
     let id = format!("{agent:?}{id}").parse()?;
     let request = Request::Report { agent, report };
     Ok(serve_command(&service.commands, &id, &request, &headers).await)

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use crate::{
-    AbortReason, Applied, DecodeError, FirstState, LogPosition, Outcome, Payload, Peer,
+    AbortReason, Applied, Change, DecodeError, FirstState, LogPosition, Outcome, Payload, Peer,
     RestoreError, Term,
 };
 
@@ -113,6 +113,20 @@ pub fn typed<T: Payload>(payload: &AnyPayload) -> T {
         .downcast_ref()
         .expect("a log has payloads of one type");
     payload.clone()
+}
+
+/// Returns the result of [`Proposer::first_changes_between`](crate::Proposer::first_changes_between), with its type.
+///
+/// # Panics
+/// If a payload has another type.
+#[must_use]
+pub fn typed_changes<T: Payload>(changes: &[Change<AnyPayload>]) -> Vec<Change<T>> {
+    let typed = changes.iter().map(|change| Change {
+        version: change.version,
+        epoch: change.epoch,
+        payload: typed(&change.payload),
+    });
+    typed.collect()
 }
 
 fn typed_proposal<T: Payload>(proposal: &Proposal) -> crate::Proposal<T> {

@@ -75,12 +75,7 @@ impl<T: Payload> Proposer<T> for Postgres<T> {
         bytes: usize,
     ) -> Result<Vec<Change<T>>, HistoryError> {
         let changes = self.instance.changes_between(after, through, bytes)?;
-        let typed = changes.iter().map(|change| Change {
-            version: change.version,
-            epoch: change.epoch,
-            payload: erased::typed(&change.payload),
-        });
-        Ok(typed.collect())
+        Ok(erased::typed_changes(&changes))
     }
 
     fn quorum(&self) -> Option<&dyn Quorum> {

@@ -179,12 +179,7 @@ impl<T: Payload> Proposer<T> for Journal<T> {
         bytes: usize,
     ) -> Result<Vec<Change<T>>, HistoryError> {
         let changes = self.0.first_changes_between(after, through, bytes)?;
-        let typed = changes.iter().map(|change| Change {
-            version: change.version,
-            epoch: change.epoch,
-            payload: erased::typed(&change.payload),
-        });
-        Ok(typed.collect())
+        Ok(erased::typed_changes(&changes))
     }
 
     fn overdue_flush(&self) -> Option<Duration> {

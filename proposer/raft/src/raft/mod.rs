@@ -13,7 +13,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::FutureExt as _;
-use proposer::erased::{self, PayloadType};
+use proposer::erased::{self, AnyPayload, Decode, PayloadType};
 use proposer::log::{Vault, system_error};
 use proposer::process::Process;
 use proposer::threads::{self, Joinable};
@@ -26,6 +26,7 @@ use tokio::sync::mpsc::unbounded_channel;
 use tokio::sync::{oneshot, watch};
 
 use crate::base::cluster_id::ClusterId;
+use crate::base::codec::EncodedPayload;
 use crate::base::leadership::Leadership;
 use crate::base::member_change::MemberChange;
 use crate::base::options::RaftOptions;
@@ -499,26 +500,8 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         let own = self.process.check();
         own.map_err(|reason| HistoryError::Failed(reason.to_string()))?;
         let encoded = lock(&self.shared.history).between(after, through)?;
-        let (mut changes, mut size) = (Vec::new(), 0);
-        for Change {
-            version,
-            epoch,
-            payload,
-        } in encoded
-        {
-            size += payload.bytes().len();
-            let payload = T::decode(payload.bytes())
-                .map_err(|error| HistoryError::Failed(error.to_string()))?;
-            changes.push(Change {
-                version,
-                epoch,
-                payload,
-            });
-            if size >= bytes {
-                break;
-            }
-        }
-        Ok(changes)
+        let changes = decode_first(encoded, bytes, PayloadType::of::<T>().decode)?;
+        Ok(erased::typed_changes(&changes))
     }
 
     fn quorum(&self) -> Option<&dyn Quorum> {
@@ -590,4 +573,32 @@ impl<T: Payload> fmt::Debug for Raft<T> {
             .field("role", &role)
             .finish_non_exhaustive()
     }
+}
+
+/// Decodes transactions until their size reaches `bytes`.
+fn decode_first(
+    encoded: Vec<Change<EncodedPayload>>,
+    mut bytes: usize,
+    decode: Decode,
+) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+    let mut changes = Vec::new();
+    for Change {
+        version,
+        epoch,
+        payload,
+    } in encoded
+    {
+        bytes = bytes.saturating_sub(payload.bytes().len());
+        let payload =
+            decode(payload.bytes()).map_err(|error| HistoryError::Failed(error.to_string()))?;
+        changes.push(Change {
+            version,
+            epoch,
+            payload,
+        });
+        if bytes == 0 {
+            break;
+        }
+    }
+    Ok(changes)
 }

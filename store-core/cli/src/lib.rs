@@ -44,6 +44,7 @@ pub use admin::{AdminCommand, AdminServer, AdminSocket, MemberCommand, RestoreCo
 pub use command::DataCommand;
 pub use init_command::InitCommand;
 #[cfg(feature = "raft")]
+#[expect(deprecated, reason = "released programs use it")]
 pub use member_settings::MemberSettings;
 pub use service_command::ServiceCommand;
 pub use settings::{OpenStore, StoreSettings, VariablePrefix};

@@ -1,4 +1,5 @@
 //! The settings of a member, from flags or the environment, and the member that they describe.
+#![expect(deprecated, reason = "this module implements a deprecated type")]
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -19,11 +20,19 @@ use crate::settings::values::{MEMBER_DIR, line, mebibytes, member, path, text, v
 
 const QUOTA_MIB: u32 = 48;
 
-/// The [flags and variables](crate#the-settings-of-a-member) of a member. Mount them with `#[command(flatten)]`. Needs the feature `raft`.
+/// The flags and variables of a member. Mount them with `#[command(flatten)]`. Needs the feature `raft`.
 ///
-/// No flag is required until you call [`builder`](Self::builder), so subcommands work without them.
+/// They are the flags for members of [`StoreSettings`](crate::StoreSettings), with a default quota of 48 MiB. No flag is required until you
+/// call [`builder`](Self::builder), so subcommands work without them.
 ///
-/// In a new program, prefer [`StoreSettings`](crate::StoreSettings). It has no setting that can begin an empty or an old history.
+/// In place of `init`, there are `--create` and `--from-backup`, which are dangerous if they stay set. The member with the smallest ID needs
+/// `--from-backup` and the file. The others may have the flag, with or without the file. No member with that flag agrees to an empty cluster,
+/// even with `--create`, and no member with the file agrees to another backup.
+#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[deprecated(
+    since = "0.2.14",
+    note = "use `StoreSettings` and `StoreCommand`, which open the same directories; their `init` replaces `--create` and `--from-backup`"
+)]
 #[derive(Clone, Debug, Args)]
 #[command(about = None, long_about = None)]
 pub struct MemberSettings {

@@ -1,4 +1,5 @@
 //! Starts members from their flags and variables.
+#![expect(deprecated, reason = "`MemberSettings` must keep working")]
 
 use std::fs;
 use std::io::ErrorKind;

@@ -1,4 +1,5 @@
 //! Settings as people type them. Each case runs the program in a process of its own, which has only the given variables.
+#![expect(deprecated, reason = "`MemberSettings` must keep working")]
 
 use std::{env, fs, process};
 

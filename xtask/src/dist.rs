@@ -73,15 +73,21 @@ fn tarball(contents: &Contents<'_>) -> Result<PathBuf> {
     contents.write(&staging.path().join(&name), Prefix::UsrLocal)?;
     contents.normalize(staging.path())?;
     let tarball = contents.programs.join(format!("{name}.tar.gz"));
+    archive(staging.path(), &name, &tarball)?;
+    Ok(tarball)
+}
+
+/// Writes the directory `name` in `parent` to a compressed archive.
+pub(crate) fn archive(parent: &Path, name: &str, file: &Path) -> Result<()> {
     CommandLine::parse(
         "tar --create --gzip --format=gnu --sort=name --numeric-owner --owner=0 --group=0 --file",
     )?
-    .paths([&tarball])
+    .paths([file])
     .args(["--directory"])
-    .paths([staging.path()])
+    .paths([parent])
     .args([name])
     .output()?;
-    Ok(tarball)
+    Ok(())
 }
 
 /// Returns the time of all files, in seconds since 1970: `SOURCE_DATE_EPOCH`, or else the time of the last commit.

@@ -13,9 +13,10 @@ use anyhow::{Context as _, Result, ensure};
 use crate::command_line::CommandLine;
 use crate::compat::{self, LastRelease, Version};
 use crate::workspace::{Metadata, root};
-use crate::{ci, verify};
+use crate::{ci, dist, verify};
 
 const CHANGELOG: &str = "CHANGELOG.md";
+const ARCHIVES: &str = "controlapi/tests/fixtures/releases";
 
 /// Runs the checks, and then makes the release.
 ///
@@ -30,10 +31,9 @@ pub(crate) fn run(has_passed_ci: bool) -> Result<()> {
     let start = head()?;
     let not_run = check(&start, has_passed_ci).context("nothing was released")?;
 
-    let fixtures = format!("controlapi/tests/fixtures/release-{version}");
     let steps = || {
         compat::record()?;
-        record_data(&fixtures)?;
+        record_data(version)?;
         write(CHANGELOG, &changelog)?;
         let title = format!("Release {version}");
         commit(&title)?;
@@ -47,7 +47,7 @@ pub(crate) fn run(has_passed_ci: bool) -> Result<()> {
             .run()
     };
     steps().with_context(|| {
-        format!("nothing was released; to start again, run `git reset --hard {start:.12} && rm -rf {fixtures}`")
+        format!("nothing was released; to start again, run `git reset --hard {start:.12} && git clean -f {ARCHIVES}`")
     })?;
     println!("released {version} as the tag {tag}; publish it with `git push --follow-tags`");
     for check in not_run {
@@ -105,19 +105,26 @@ fn require_readiness(version: Version, tag: &str) -> Result<()> {
     Ok(())
 }
 
-/// Writes the fixtures of the release to a new directory, and opens them with those of all earlier releases.
-fn record_data(fixtures: &str) -> Result<()> {
+/// Writes the fixtures of the release to a new archive, and opens them with those of all earlier releases.
+fn record_data(version: Version) -> Result<()> {
     let binaries = Metadata::read()?.target_directory.join("debug");
+    let staging = tempfile::tempdir()?;
+    let name = format!("release-{version}");
+    let fixtures = staging.path().join(&name);
     CommandLine::parse("bash controlapi/tests/server/released/record.sh")?
-        .args([&binaries.to_string_lossy(), fixtures])
+        .paths([&binaries, &fixtures])
         .run()?;
     let tests = CommandLine::parse("cargo test --workspace --test server")?;
-    let whole_path = root().join(fixtures).display().to_string();
     tests
         .clone()
-        .env("RECORD_TO", whole_path)
+        .env("RECORD_TO", fixtures.display().to_string())
         .args(["_of_today_"])
         .run()?;
+    dist::archive(
+        staging.path(),
+        &name,
+        &root().join(format!("{ARCHIVES}/{version}.tar.gz")),
+    )?;
     tests
         .program_args(["released::", "--include-ignored"])
         .run()

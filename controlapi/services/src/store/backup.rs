@@ -93,7 +93,7 @@ fn check(saved: impl Read, max: usize) -> Result<Snapshot<Orchestration>, Refusa
 mod tests {
     use super::*;
 
-    const SAVED: &[u8] = include_bytes!("../../../tests/fixtures/release-0.2.2/single/saved");
+    const SAVED: &[u8] = include_bytes!("../../../tests/fixtures/saved-0.2.2.bin");
 
     #[test]
     fn a_backup_of_an_earlier_release_passes_unless_the_log_would_refuse_its_size() {

@@ -61,7 +61,7 @@ fn journals_and_backups_of_releases_open_with_more_tables() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_layer_works_on_the_directory_of_a_manager_with_more_tables() {
-    let fixture = fixtures("alone").into_iter().max().unwrap();
+    let fixture = fixtures("alone").pop().unwrap();
     let dir = copy_of(&fixture);
     let mine = member::<Mine>(dir.path(), "1", &InProcess::new());
     until("it leads", async || mine.leads()).await;

@@ -7,11 +7,13 @@ mod extended;
 mod receipts;
 mod server;
 
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{env, fs};
 
 use clap::Parser as _;
+use flate2::read::GzDecoder;
 use proposer::Key;
 use proposer_raft::{InProcess, Leadership, MemberId, Raft, Storage};
 use serde_json::Value;
@@ -20,20 +22,52 @@ use store_core::{Changes, Schema, Store};
 use store_objects::Orchestration;
 use tempfile::TempDir;
 
-/// Returns the fixture `name` of every recorded release.
-fn fixtures(name: &str) -> Vec<PathBuf> {
-    let all = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")).unwrap();
-    let found: Vec<_> = all
-        .map(Result::unwrap)
-        .filter(|entry| entry.file_name().to_string_lossy().starts_with("release-"))
-        .map(|release| release.path().join(name))
-        .collect();
-    assert!(found.len() >= 2, "releases are missing: {found:?}");
-    found
+/// One file or directory of a release's archive, unpacked.
+struct Fixture {
+    path: PathBuf,
+    _dir: TempDir,
+}
+
+impl Deref for Fixture {
+    type Target = Path;
+
+    fn deref(&self) -> &Path {
+        &self.path
+    }
+}
+
+/// Returns the fixture `name` of every recorded release, in the order of the archives' names.
+fn fixtures(name: &str) -> Vec<Fixture> {
+    let all = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/releases"))
+        .unwrap();
+    let mut archives: Vec<_> = all.map(|entry| entry.unwrap().path()).collect();
+    archives.sort();
+    assert!(archives.len() >= 2, "releases are missing: {archives:?}");
+    archives.iter().map(|it| unpack(it, name)).collect()
+}
+
+/// `RELEASE.tar.gz` has the directory `release-RELEASE`.
+fn unpack(archive: &Path, name: &str) -> Fixture {
+    let file_name = archive.file_name().unwrap().to_str().unwrap();
+    let wanted = format!(
+        "release-{}/{name}",
+        file_name.strip_suffix(".tar.gz").unwrap()
+    );
+    let dir = tempfile::tempdir().unwrap();
+    let mut archive = tar::Archive::new(GzDecoder::new(fs::File::open(archive).unwrap()));
+    for mut entry in archive.entries().unwrap().map(Result::unwrap) {
+        if entry.path().unwrap().starts_with(&wanted) {
+            assert!(entry.unpack_in(dir.path()).unwrap());
+        }
+    }
+    Fixture {
+        path: dir.path().join(wanted),
+        _dir: dir,
+    }
 }
 
 /// Like [`fixtures`], without release 0.2.1, which had no encryption, networks or receipts.
-fn fixtures_since_0_2_2(name: &str) -> Vec<PathBuf> {
+fn fixtures_since_0_2_2(name: &str) -> Vec<Fixture> {
     let mut found = fixtures(name);
     found.retain(|fixture| !fixture.parent().unwrap().ends_with("release-35fbd78"));
     found

@@ -13,7 +13,7 @@ use crate::test::STORE_CORE;
 use crate::workspace::Metadata;
 use crate::{
     background, bench, build, codegen, compat, dead_links, deny, examples, packages, smoke, test,
-    tidy,
+    tidy, verify,
 };
 
 /// One check.
@@ -52,6 +52,10 @@ const STEPS: &[Step] = &[
     Step {
         name: "twin",
         run: test::run_on_twin,
+    },
+    Step {
+        name: "loom",
+        run: verify::loom::check,
     },
     Step {
         name: "examples",

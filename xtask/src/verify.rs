@@ -7,7 +7,7 @@ mod docker;
 mod fuzz;
 mod gate;
 mod logged;
-mod loom;
+pub(crate) mod loom;
 mod mesh;
 mod minimum_versions;
 mod mutations;

@@ -84,7 +84,10 @@ pub mod prelude;
 #[doc = include_str!("../guides/operating.md")]
 pub mod operating {}
 
+/// [Operating a service]: crate::operating
 /// [backups]: crate::operating#backups
+/// [replacing]: crate::operating#replacing-a-member
+/// [rotating]: crate::operating#rotating-certificates
 /// [rule for forcing]: crate::operating#forcing-a-new-cluster
 /// [Running on PostgreSQL]: crate::on_postgres
 /// [Choosing a quota]: crate::store::guides::memory#choosing-a-quota

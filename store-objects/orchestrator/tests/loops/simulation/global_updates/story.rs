@@ -321,6 +321,7 @@ impl<'s> World<'s> {
             .flatten()
             .any(|it| it.seconds > TICK.into());
         self.cluster.settle();
+        let is_updating = self.cluster.update_status("web").state() == UpdateState::Updating;
         for task in self.cluster.wanted("web") {
             let end = match (fate(&task), state(&task)) {
                 (Some(Fate::Crashes), Running) => Failed,
@@ -328,7 +329,7 @@ impl<'s> World<'s> {
                 _ => continue,
             };
             self.cluster.report(&task.id, end);
-            if end == Rejected || is_monitored {
+            if is_updating && (end == Rejected || is_monitored) {
                 self.sight.failed.extend(node_of(&task));
             }
         }

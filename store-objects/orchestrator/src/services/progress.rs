@@ -136,7 +136,7 @@ impl Progress {
         outcome: Outcome,
     ) {
         let is_judged = part == Part::Judged;
-        let has_verdict = outcome.has_passed || outcome.failures.iter().any(Option::is_some);
+        let has_failed = outcome.failures.iter().any(Option::is_some);
         for (failed, failure) in self.failed.iter_mut().zip(outcome.failures) {
             match failure.filter(|_| is_judged) {
                 Some(failure) => failed.insert(key.clone(), failure),
@@ -151,8 +151,11 @@ impl Progress {
         let is_lacking = is_used && !has_spec && !self.is_excused(key);
         let waits = waiting(target, slot).is_some_and(|task| observed(task) == PENDING);
         let has_node = !waits && target.room(key) == Room::Open;
-        let is_tried = has_verdict || (is_used && (has_spec || has_node));
-        let is_awaited = is_judged && !has_verdict && target.is_away(key, &slot.tasks);
+        // A node that has passed may have left since. A replica would then need another node.
+        let has_passed_here = outcome.has_passed && matches!(key, SlotKey::Node(_));
+        let is_tried = has_passed_here || has_failed || (is_used && (has_spec || has_node));
+        let is_awaited =
+            is_judged && !outcome.has_passed && !has_failed && target.is_away(key, &slot.tasks);
         for (set, is_member) in [
             (&mut self.used, is_used),
             (&mut self.lacking, is_lacking),
@@ -166,10 +169,13 @@ impl Progress {
                 &mut self.busy,
                 is_judged && matches!(pace, Pace::Busy | Pace::Stranded),
             ),
-            (&mut self.tried_outside, !is_judged && is_tried),
+            (
+                &mut self.tried_outside,
+                !is_judged && is_tried && pace != Pace::Stranded,
+            ),
             (
                 &mut self.unsettled_outside,
-                !is_judged && pace != Pace::Done,
+                !is_judged && matches!(pace, Pace::Busy | Pace::Monitored),
             ),
         ] {
             if is_member {

@@ -307,7 +307,13 @@ impl Rollout {
         };
         let pace = match (verdict.as_ref().map(|verdict| verdict.delay), content) {
             (_, Content::Empty) => Pace::Done,
-            (_, Content::Current(task)) if part == Part::Outside && is_refused(task) => Pace::Done,
+            (_, Content::Current(task)) if part == Part::Outside && is_refused(task) => {
+                if may_start(target, slot, task) {
+                    Pace::Busy
+                } else {
+                    Pace::Stranded
+                }
+            }
             (Some((since, left)), _)
                 if slot.waits_for(target, target.pauses.after(since, left)) =>
             {

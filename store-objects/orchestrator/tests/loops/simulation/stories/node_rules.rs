@@ -47,6 +47,8 @@ pub(super) struct Operator {
     unjudged: BTreeSet<usize>,
     /// The tasks whose nodes have met the current constraints.
     suited: BTreeSet<String>,
+    /// The nodes that were usable when the last update began.
+    slots: Vec<&'static str>,
 }
 
 fn constraints(spec: &ServiceSpec) -> &[String] {
@@ -104,11 +106,15 @@ impl Seen {
         })
     }
 
+    fn is_usable(&self, node: &str, spec: &ServiceSpec) -> bool {
+        self.is(node, Active) && self.suits_spec(node, spec)
+    }
+
     fn usable_nodes(&self, spec: &ServiceSpec) -> u64 {
         NODES
             .iter()
             .chain([&JOINER])
-            .filter(|node| self.is(node, Active) && self.suits_spec(node, spec))
+            .filter(|node| self.is_usable(node, spec))
             .count() as u64
     }
 
@@ -153,6 +159,7 @@ impl Operator {
             failed: BTreeSet::new(),
             unjudged: BTreeSet::new(),
             suited: BTreeSet::new(),
+            slots: Vec::new(),
         }
     }
 
@@ -161,6 +168,10 @@ impl Operator {
         let seen = &self.seen;
         if constraints(before.spec()) != constraints(seen.spec()) {
             self.suited.clear();
+        }
+        if before.status.started_at != seen.status.started_at {
+            self.slots = NODES.into_iter().chain([JOINER]).collect();
+            self.slots.retain(|node| seen.is_usable(node, seen.spec()));
         }
         self.ran.extend(
             seen.tasks
@@ -354,7 +365,10 @@ impl Operator {
                 }
         };
         let is_short = self.is_exclusive && seen.tasks.iter().any(lacks_node);
-        (is_short || seen.usable_nodes(seen.spec()) == 0)
+        // `global_updates` checks that no slot has passed.
+        let awaits_slot =
+            seen.replicas().is_none() && self.slots.iter().any(|it| !seen.is_usable(it, spec));
+        (is_short || awaits_slot || seen.usable_nodes(seen.spec()) == 0)
             && seen.status.message.contains("waits for a node")
     }
 

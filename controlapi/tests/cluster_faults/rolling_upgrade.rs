@@ -57,7 +57,8 @@ struct Cluster {
     tasks: BTreeMap<String, String>,
 }
 
-#[tokio::test]
+/// The workers need threads of their own, because the test blocks while a manager ends.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the program of the last release: cargo xtask verify upgrade"]
 async fn a_running_cluster_moves_from_the_last_release_to_this_build_and_back() {
     let last = env::var_os("STATED_RELEASED").expect("run `cargo xtask verify upgrade`");

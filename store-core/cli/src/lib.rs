@@ -1,4 +1,5 @@
 //! [Operating a service]: crate#in-the-repository
+//! [repair after a failover]: crate#in-the-repository
 //! [choosing a quota]: store_core::guides::memory#choosing-a-quota
 //! [fit in memory]: crate#in-the-repository
 //!
@@ -9,6 +10,7 @@
 //! This reference lacks these files, which the repository has:
 //!
 //! - `docs/limits.md`
+//! - `proposer/postgres/README.md`
 //! - `store-core/statehouse/guides/operating.md`
 
 #[cfg(feature = "raft")]

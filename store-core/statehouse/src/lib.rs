@@ -71,6 +71,7 @@ pub mod prelude;
 /// [tutorial]: crate
 /// [Running in Kubernetes]: crate::kubernetes
 /// [Running on PostgreSQL]: crate::on_postgres
+/// [repair]: crate::postgres#the-repair-after-a-failover
 /// [Benchmarks]: crate#in-the-repository
 /// [settings and subcommands]: crate::cli
 /// [epoch]: crate#in-the-repository
@@ -104,6 +105,7 @@ pub mod kubernetes {}
 /// [restore]: crate::operating#restoring
 /// [alerts]: crate::kubernetes#alerts
 /// [reference]: crate::postgres
+/// [repair]: crate::postgres#the-repair-after-a-failover
 /// [URL]: crate::postgres#the-url
 /// [changes a table]: crate::postgres#releases
 ///

@@ -198,6 +198,11 @@ impl Story {
             }
         });
         world.cluster.settle();
+        // The tasks of the other nodes then count, too.
+        let may_lose_slots = self
+            .events
+            .iter()
+            .any(|it| matches!(it, (_, ..JUDGED, Event::Removed)));
         let mut course = Vec::new();
         for tick in 0..TICKS_MAX {
             world.cluster.advance(MILLISECOND);
@@ -210,7 +215,8 @@ impl Story {
             world.work();
             course.push(world.look());
             // A new leader gives a task that lacks a node more time, as documented. So the leader stays while such a task waits.
-            let waits = |it: &WantedTask| it.state == Pending && it.node < Some(JUDGED);
+            let waits =
+                |it: &WantedTask| it.state == Pending && (it.node < Some(JUDGED) || may_lose_slots);
             let is_calm = !world.sight.tasks.iter().any(waits);
             world.cluster.crashes =
                 (leaders == Leaders::Changing && is_calm).then(|| Random::new(random.number()));

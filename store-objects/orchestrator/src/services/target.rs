@@ -30,7 +30,7 @@ use crate::nodes::{accepts_tasks, has_availability, has_state};
 use crate::plan::Grant;
 use crate::scheduler::room::Successor;
 use crate::slot_key::SlotKey;
-use crate::tasks::{ASSIGNED, REJECTED, created, duration, is_wanted, may_run, observed};
+use crate::tasks::{ASSIGNED, REJECTED, RUNNING, created, duration, is_wanted, may_run, observed};
 use crate::update_note::{Role, UpdateNote};
 use crate::work::{Scan as _, count_step};
 
@@ -275,8 +275,10 @@ impl<'a> Target<'a> {
     /// that the old one does not have, or fits on no node beside the tasks that stay.
     pub(super) fn stays_until(&self, old: &Task) -> TaskState {
         let health = self.health(old);
-        // A task that still waits would take the room of its successor.
-        if !may_run(old) || health == Health::Lost {
+        let has_hung =
+            observed(old) < RUNNING && Note::Overdue.of(old).is_some() && self.is_outdated(old);
+        // A task that still waits, or that hangs, serves nobody, and would take the room of its successor.
+        if !may_run(old) || has_hung || health == Health::Lost {
             TaskState::New
         } else if self.is_start_first(old) {
             TaskState::Running

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::support::*;
 use store_objects::notes::Note;
 use store_objects::wire::TaskState::{Complete, Failed, Ready, Rejected, Running, Shutdown};
+use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
@@ -655,6 +656,31 @@ fn a_task_that_hangs_before_it_runs_fails_the_update_after_an_hour() {
     assert_eq!(update_state(&cluster), UpdateState::Updating);
     cluster.advance(SECOND);
     assert_eq!(update_state(&cluster), UpdateState::Paused);
+}
+
+/// Regression: the task that had failed the update kept the only room, because the rollback starts its successor first.
+#[test]
+fn a_task_that_has_hung_does_not_wait_for_its_successor() {
+    let policy = config(1, FailureAction::Rollback, UpdateOrder::StartFirst);
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(with_spec(web(1, policy), |spec| {
+        spec.rollback = Some(config(1, FailureAction::Pause, UpdateOrder::StartFirst));
+        placement(spec).max_replicas = 1;
+    }));
+    cluster.obey();
+    cluster.create(ready("n2"));
+    cluster.update("web", set_image("v2"));
+    cluster.obey_except(|task| image(task) == "v2");
+    cluster.node("n1", set_availability(Availability::Drain));
+    cluster.advance(3_600 * SECOND);
+    for _ in 0..2 {
+        cluster.obey_except(|task| image(task) == "v2" && desired(task) <= Running);
+        cluster.advance(60 * SECOND);
+    }
+    assert_eq!(update_state(&cluster), UpdateState::RollbackCompleted);
+    assert_eq!(images(&cluster), ["v1"]);
+    assert_eq!(nodes(&cluster), ["n2"]);
+    assert_eq!(count_running(&cluster, "web"), 1);
 }
 
 /// Regression: the restart brought the new spec, so no update began, and nothing watched the new task.

@@ -4,7 +4,7 @@
 //!
 //! # In the repository
 //!
-//! This reference lacks these files, which the repository has:
+//! The reference of this crate lacks these files, which the repository has:
 //!
 //! - `docs/docker.md`
 

@@ -71,6 +71,8 @@ impl Database {
     }
 
     /// Returns the log of an instance. Its start, in `Store::new`, reads the state, and **fails if the tables do not exist**.
+    ///
+    /// Use it if your program has settings of its own. Otherwise, `StoreSettings` of `store-cli` calls it for you.
     #[must_use = "nothing happens until a store starts the log"]
     pub fn open<T: Payload>(&self) -> Postgres<T> {
         self.log(Origin::Existing)

@@ -45,6 +45,8 @@ pub struct Journal<T: Payload>(AnyJournal, PhantomData<fn() -> T>);
 impl<T: Payload> Journal<T> {
     /// Locks a directory for this process, and creates it if necessary. Reads nothing before the start.
     ///
+    /// In production, use it only for the first start, and then [`open_existing`](Self::open_existing).
+    ///
     /// # Errors
     /// If the directory cannot be created or written to, or another process uses it.
     pub fn open(dir: impl AsRef<Path>, options: JournalOptions) -> Result<Self, StartError> {

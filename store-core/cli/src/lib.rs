@@ -7,7 +7,7 @@
 //!
 //! # In the repository
 //!
-//! This reference lacks these files, which the repository has:
+//! The reference of this crate lacks these files, which the repository has:
 //!
 //! - `docs/limits.md`
 //! - `proposer/postgres/README.md`

@@ -16,7 +16,7 @@
 //!
 //! # In the repository
 //!
-//! This reference lacks these files, which the repository has:
+//! The reference of this crate lacks these files, which the repository has:
 //!
 //! - `docs/metrics.md`
 //! - `store-core/inspect/page/mirror.js`

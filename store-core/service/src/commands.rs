@@ -146,6 +146,8 @@ where
 
     /// Applies a command **at most once**, and stores no receipt. Returns when this member's store shows the changes.
     ///
+    /// Use it for frequent messages, such as heartbeats. The client's method of this name retries, so there a command may run again.
+    ///
     /// # Errors
     /// See [`CommandError`]. If the leader is lost during the call, the outcome is unknown.
     ///

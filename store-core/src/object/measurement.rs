@@ -1,9 +1,6 @@
 //! What one pass over an object tells about its encoding, so that a write needs no further pass to find it out.
 
-#[cfg(doc)]
-use crate::object::Object;
-
-/// The result of [`Object::measure_encoding`]. The default value tells nothing.
+/// The result of [`Object::measure_encoding`](crate::Object::measure_encoding). The default value tells nothing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Measurement {
     /// The result of [`Object::encoded_len`].

@@ -37,7 +37,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// }
     /// ```
     ///
-    /// [`Store::restore`] puts a backup into a running store. `proposer-raft` can bootstrap a new cluster from it.
+    /// For a schedule, end with [`Backup::to_dir`], which keeps the newest backups. [`Store::restore`] puts a backup into a running store.
     pub fn backup(&self) -> Backup<S> {
         Backup {
             store: Store::of(Arc::clone(&self.inner)),

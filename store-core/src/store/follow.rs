@@ -40,7 +40,7 @@ impl<S: Schema> Followed<S> {
     }
 }
 
-/// A watch that never ends because it fell behind. See [`Store::follow`]. It does not keep the store open.
+/// A watch that continues with a snapshot if it falls behind. See [`Store::follow`]. It does not keep the store open.
 ///
 /// As a [`Stream`], it just ends when the store is closed. After any other end, the last item is the error.
 #[must_use = "it does nothing until you receive from it"]

@@ -17,6 +17,8 @@ use crate::store::{Inner, Store};
 impl<S: Schema> Store<S> {
     /// Opens a store, and restores everything that the proposer's log contains.
     ///
+    /// Use it in a test, or on a log that you have opened. In a service, `StoreSettings` of `store-cli` opens both the log and the store.
+    ///
     /// # Errors
     /// Like [`Store::with_options`].
     pub fn new(proposer: impl Proposer<Changes<S>>) -> Result<Self, StartError> {

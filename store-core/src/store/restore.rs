@@ -26,8 +26,8 @@ use crate::wait::sync::{Mutex, lock};
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Replaces the whole state with a saved one, in one transaction. Watchers receive the difference. A new epoch begins.
     ///
-    /// Use it if the store must keep running. Otherwise, prefer to start an empty directory from the backup, with `Journal::bootstrap_from`
-    /// or `RaftBuilder::backup`.
+    /// Call it on the leader, if the store must keep running. Otherwise, prefer to create a new log from the backup: with the subcommand
+    /// `init --from`, or with `Journal::bootstrap_from`, `Database::create_from` or `RaftBuilder::backup`.
     ///
     /// If the saved state is from this store's own history, the transaction has the next version. Otherwise its version
     /// [leaps](Version::leap_above): the other store may have gone on after it was saved, and its clients may still hold those versions.
@@ -39,8 +39,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// `from` is the output of [`Store::save`], or a [backup](Store::backup). An encrypted backup must have the key of this store's log.
     ///
-    /// The whole difference becomes one log entry, which holds up all other writes. It may have 1 023 MiB in a cluster, and 1 GiB in a
-    /// journal. Deleted objects count, unless they have a [tombstone](crate::Object::tombstone). For a larger difference, start a new store
+    /// The whole difference becomes one log entry, which holds up all other writes. It may have 1 GiB in a journal, and otherwise
+    /// 1 023 MiB. Deleted objects count, unless they have a [tombstone](crate::Object::tombstone). For a larger difference, start a new store
     /// from the backup. The guide "Memory" says how much memory a restore needs. Of a saved state that exceeds the quota, the store keeps
     /// only as many decoded objects as would fit.
     ///

@@ -35,7 +35,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// ```
     ///
     /// Every outcome is linearizable, also if the closure changes nothing or returns an error. In a cluster, such a transaction waits for
-    /// one round of messages on the leader, and fails with [`NotLeader`](crate::AbortReason::NotLeader) on other members.
+    /// one round of messages on the leader, and fails with [`NotLeader`](crate::AbortReason::NotLeader) on other members. To write from
+    /// any member, send a command of `store-service`.
     ///
     /// # Errors
     /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.

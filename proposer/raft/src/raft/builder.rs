@@ -162,6 +162,8 @@ impl<T: Payload> RaftBuilder<T> {
     ///
     /// A later member waits for [`Raft::add_member`] or [`Raft::replace_member`].
     ///
+    /// Use it if your program has settings of its own. Otherwise, `StoreSettings` of `store-cli` opens the member for you.
+    ///
     /// # Errors
     /// If a setting is missing or contradicts another one; if the list lacks this member, or contains an ID or an address twice; if the
     /// certificate or the storage cannot be read, or the key is wrong; or if the address is in use.

@@ -59,6 +59,8 @@ pub struct Storage {
 impl Storage {
     /// Opens the storage in a directory, and creates it if necessary. Only one process can use a directory at a time.
     ///
+    /// [`RaftBuilder::dir`](crate::RaftBuilder::dir) does this for you. Call it to keep the storage apart from that directory.
+    ///
     /// In the directory of a [`Journal`](proposer::Journal), [`take_over`](crate::RaftBuilder::take_over) continues with its state.
     ///
     /// # Errors

@@ -74,7 +74,8 @@ impl StoreSettings {
 
     /// Like [`open`](Self::open), in any async runtime. Returns `None` as soon as `stop` completes, such as `Shutdown::begun` on SIGTERM.
     ///
-    /// End the process then: an interrupted start is as safe as a crash. Otherwise the start goes on in its own thread, and closes the store.
+    /// After `None`, end the process: an interrupted start is as safe as a crash. If the process goes on, the start completes in its own
+    /// thread, and then closes the store.
     ///
     /// # Errors
     /// Like [`open`](Self::open).

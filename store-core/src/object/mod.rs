@@ -222,6 +222,7 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
 }
 
 /// Receives the types of tables. Unlike a function in each `KindDef`, it costs no compile time until a program uses it.
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 pub trait TypeVisitor {
     /// Receives a type with an encoding of its own.
     fn encoded<O: Object>(&mut self);

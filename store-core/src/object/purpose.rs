@@ -65,6 +65,7 @@ pub(super) fn is_within_stowed() -> bool {
     expect(unreachable_pub, reason = "only `messagepack` exports it")
 )]
 #[inline]
+#[cfg_attr(not(show_deprecated), doc(hidden))]
 pub fn decoding<R>(work: impl FnOnce() -> R) -> R {
     with(Purpose::Decoding, work)
 }
@@ -74,6 +75,7 @@ pub fn decoding<R>(work: impl FnOnce() -> R) -> R {
     not(feature = "derive"),
     expect(unreachable_pub, reason = "only `messagepack` exports it")
 )]
+#[doc(hidden)]
 pub fn comparing<R>(work: impl FnOnce() -> R) -> R {
     with(Purpose::Comparing, work)
 }

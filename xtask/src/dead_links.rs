@@ -61,10 +61,14 @@ fn links(page: &str) -> impl Iterator<Item = &str> {
         .into_iter()
         .flat_map(move |attribute| description.split(attribute).skip(1))
         .filter_map(|rest| rest.split('"').next())
-        // The path of an item stays as it is if its crate was not documented yet. Rustdoc has checked it.
-        .filter(|target| {
-            !target.contains(':') && (target.starts_with('#') || target.contains(['.', '/']))
-        })
+        .filter(|target| is_local(target))
+}
+
+/// The path of an item stays as it is if its crate was not documented yet, and rustdoc has checked it. But a path into the page's own
+/// crate stays only if rustdoc cannot resolve it, which it does not report on a re-exported page.
+fn is_local(target: &str) -> bool {
+    target.starts_with("crate::")
+        || !target.contains(':') && (target.starts_with('#') || target.contains(['.', '/']))
 }
 
 fn exists(page: &Path, link: &str) -> bool {
@@ -84,20 +88,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_file_image_or_heading_is_found() {
+    fn a_missing_file_image_heading_or_item_is_found() {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("module")).unwrap();
         fs::write(dir.path().join("index.html"), r#"<h2 id="there">"#).unwrap();
         let page = r##"<details class="toggle top-doc"><h2 id="here">
             <a href="#here"><a href="../index.html#there"><a href="https://example.org/">
-            <a href="#there"><a href="guide.md"><img src="page.png"></details>"##;
+            <a href="#there"><a href="guide.md"><a href="other::Item"><a href="crate::Item"><img src="page.png"></details>"##;
         fs::write(dir.path().join("module/index.html"), page).unwrap();
         let mut dead = Vec::new();
         find(dir.path(), &mut dead).unwrap();
         let links = dead.iter().filter_map(|line| line.rsplit(' ').next());
         assert_eq!(
             links.collect::<Vec<_>>(),
-            ["#there", "guide.md", "page.png"]
+            ["#there", "guide.md", "crate::Item", "page.png"]
         );
     }
 }

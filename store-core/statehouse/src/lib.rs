@@ -165,6 +165,8 @@ pub use store_client as client;
 pub use store_inspect as inspect;
 /// Commands, reconcilers, leader-only tasks and expiry. Needs the feature `service`.
 ///
+/// [An operator]: crate#in-the-repository
+///
 #[cfg(feature = "service")]
 #[doc(inline)]
 pub use store_service as service;

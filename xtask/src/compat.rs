@@ -1,6 +1,6 @@
-//! `cargo xtask ci compat` checks that everything the last release offers still exists.
+//! `cargo xtask ci compat` checks that everything the last release offers still exists, unless the changelog says how to upgrade.
 //!
-//! It compiles the programs of the release, and compares today's interfaces with the lists in `xtask/released`. Additions
+//! It compiles the examples of the release, and compares today's interfaces with the lists in `xtask/released`. Additions
 //! pass. Stored data is not checked here: `controlapi/tests/server/released` opens it.
 
 mod api;
@@ -10,6 +10,7 @@ mod last_release;
 mod output;
 mod programs;
 mod protocol;
+mod upgrading;
 
 use std::fs;
 use std::path::PathBuf;
@@ -20,21 +21,23 @@ use crate::command_line::CommandLine;
 use crate::workspace::{self, Metadata};
 use facts::Facts;
 pub(crate) use last_release::{LastRelease, Version};
+use upgrading::Upgrading;
 
 /// Runs all checks.
 ///
 /// # Errors
-/// If the checkout lacks the release, a recorded fact no longer holds, or a program of the release does not compile.
+/// If the checkout lacks the release, a recorded fact no longer holds, or an example of the release does not compile.
 pub(crate) fn run() -> Result<()> {
     let release = LastRelease::read()?;
     release.require_commit()?;
     let metadata = Metadata::read()?;
+    let upgrading = Upgrading::read()?;
     let mut broken = 0;
     for (name, current) in collect(&metadata)? {
         let text = fs::read_to_string(list(name));
         let recorded =
             Facts::parse(&text.with_context(|| format!("failed to read the list `{name}`"))?);
-        let missing = recorded.missing_in(&current);
+        let missing = recorded.missing_in(&current, &upgrading);
         println!(
             "{name}: {} facts, {} broken",
             recorded.count(),
@@ -45,7 +48,7 @@ pub(crate) fn run() -> Result<()> {
         }
         broken += missing.len();
     }
-    programs::check(&release, &metadata)?;
+    programs::check(&release, &metadata, &upgrading)?;
     ensure!(
         broken == 0,
         "{broken} facts of release {} no longer hold; see \"Compatibility\" in docs/CONTRIBUTING.md",

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use super::Upgrading;
+
 const SEPARATOR: &str = " | ";
 
 /// Facts by subject. That a subject exists is a fact, too.
@@ -32,15 +34,20 @@ impl Facts {
         self.0.values().map(|facts| 1 + facts.len()).sum()
     }
 
-    /// Describes each subject or fact that `current` lacks.
-    pub(super) fn missing_in(&self, current: &Self) -> Vec<String> {
+    /// Describes each subject or fact that `current` lacks, and that has no upgrade step.
+    pub(super) fn missing_in(&self, current: &Self, upgrading: &Upgrading) -> Vec<String> {
         let mut missing = Vec::new();
         for (subject, facts) in &self.0 {
             let Some(now) = current.0.get(subject) else {
-                missing.push(format!("{subject}: removed"));
+                if !upgrading.names(subject) {
+                    missing.push(format!("{subject}: removed"));
+                }
                 continue;
             };
-            let lost = facts.difference(now);
+            // A fact of several words, such as `impl Clone`, describes its subject. Any other is the name of a member.
+            let has_step =
+                |fact: &String| upgrading.names(if fact.contains(' ') { subject } else { fact });
+            let lost = facts.difference(now).filter(|fact| !has_step(fact));
             missing.extend(lost.map(|fact| format!("{subject}: `{fact}` was removed or changed")));
         }
         missing
@@ -70,12 +77,21 @@ mod tests {
         assert_eq!(recorded.to_string(), "a | x | y\nb\n");
         assert!(
             recorded
-                .missing_in(&Facts::parse("a | x | y | z\nb | x\nc"))
+                .missing_in(
+                    &Facts::parse("a | x | y | z\nb | x\nc"),
+                    &Upgrading::default()
+                )
                 .is_empty()
         );
         assert_eq!(
-            recorded.missing_in(&Facts::parse("a | x | z")),
+            recorded.missing_in(&Facts::parse("a | x | z"), &Upgrading::default()),
             ["a: `y` was removed or changed", "b: removed"]
+        );
+        let upgrading =
+            Upgrading::parse("\n## Unreleased\n### Upgrading\n`a::y` and `b` are gone.");
+        assert_eq!(
+            recorded.missing_in(&Facts::parse("a"), &upgrading),
+            ["a: `x` was removed or changed"]
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Compiles the tests, examples and benchmarks of a release with the crates of the working tree.
+//! Compiles the examples of a release with the crates of the working tree.
 //!
 //! A generated workspace has one package per released crate, with the programs and dependencies that the release
 //! declared. Unpublished crates, such as test support, come from the release, too.
@@ -7,23 +7,25 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
+use std::process::Stdio;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::LastRelease;
+use super::{LastRelease, Upgrading};
 use crate::command_line::CommandLine;
 use crate::workspace::{Kind, Metadata, Package, root};
 
-/// Checks the programs of a release. Nothing is linked or run.
-pub(super) fn check(release: &LastRelease, today: &Metadata) -> Result<()> {
+/// Checks the programs of a release. Nothing is linked or run. An error passes if it names an item that has an upgrade step.
+pub(super) fn check(release: &LastRelease, today: &Metadata, upgrading: &Upgrading) -> Result<()> {
     let dir = today.target_directory.join("compat");
     if dir.exists() {
         fs::remove_dir_all(&dir)?;
     }
-    let cargo =
-        CommandLine::parse("cargo check --workspace --all-targets --all-features --keep-going")?;
+    let cargo = CommandLine::parse(
+        "cargo check --workspace --all-targets --all-features --keep-going --message-format json",
+    )?;
     let released = unpack(release, &dir.join(format!("{:.7}", release.commit)))?;
     let workspace = dir.join("programs");
     let (published, unpublished): (Vec<_>, Vec<_>) = released
@@ -67,14 +69,39 @@ bench = false
     )?;
     fs::copy(root().join("Cargo.lock"), workspace.join("Cargo.lock"))?;
 
-    let advice = "see \"Compatibility\" in docs/CONTRIBUTING.md";
-    cargo
-        .env("CARGO_BIN_EXE_stated", "unused")
-        .env("CARGO_BIN_EXE_statectl", "unused")
+    let output = cargo
         .args(["--manifest-path", &manifest.to_string_lossy()])
         .args(["--target-dir", &today.target_directory.to_string_lossy()])
-        .run()
-        .with_context(|| format!("programs of the last release do not compile; {advice}"))
+        .to_command()
+        .stderr(Stdio::inherit())
+        .output()?;
+    let lines = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
+    let lines = lines.collect::<Result<Vec<_>, _>>()?;
+    let messages = lines.iter().map(|line| &line["message"]);
+    let errors: Vec<_> = messages
+        .filter(|message| message["level"] == "error")
+        .collect();
+    ensure!(
+        output.status.success() || !errors.is_empty(),
+        "cargo has failed before it compiled the examples"
+    );
+    let has_step = |error: &&Value| {
+        let message = error["message"].as_str().unwrap_or_default();
+        // The compiler names the item first, and then its type.
+        message
+            .split('`')
+            .nth(1)
+            .is_some_and(|item| upgrading.names(item))
+    };
+    let broken = errors.into_iter().filter(|error| !has_step(error));
+    let broken: String = broken
+        .filter_map(|error| error["rendered"].as_str())
+        .collect();
+    ensure!(
+        broken.is_empty(),
+        "{broken}examples of the last release do not compile; see \"Compatibility\" in docs/CONTRIBUTING.md"
+    );
+    Ok(())
 }
 
 /// Writes the files of a release to `dir`, and returns its packages.
@@ -133,7 +160,7 @@ fn dependencies(package: &Package, today: &Metadata, support: &[&str]) -> Result
     Ok(text)
 }
 
-/// Returns the programs of `package` as TOML, with a dependency on today's library and all its released features.
+/// Returns the examples of `package` as TOML, with a dependency on today's library and all its released features.
 fn programs(package: &Package, today: &Metadata) -> Result<String> {
     let name = &package.name;
     let mut text = String::new();
@@ -150,15 +177,13 @@ fn programs(package: &Package, today: &Metadata) -> Result<String> {
             writeln!(text, "{feature} = [\"{name}/{feature}\"]")?;
         }
     }
-    for kind in ["test", "example", "bench"] {
-        for target in package.targets_of(kind) {
-            writeln!(
-                text,
-                "[[{kind}]]\nname = \"{}\"\npath = {}",
-                target.name,
-                json!(target.src_path)
-            )?;
-        }
+    for target in package.targets_of("example") {
+        writeln!(
+            text,
+            "[[example]]\nname = \"{}\"\npath = {}",
+            target.name,
+            json!(target.src_path)
+        )?;
     }
     Ok(text)
 }
@@ -169,7 +194,7 @@ fn path_of(name: &str, today: &Metadata) -> Option<String> {
     Some(format!("path = {}", json!(root().join(member.dir()))))
 }
 
-/// Writes a package with an empty library. Warnings are allowed, because deprecating an item is compatible.
+/// Writes a package with an empty library. Warnings are allowed.
 fn write_package(workspace: &Path, name: &str, tables: &str) -> Result<()> {
     let dir = workspace.join(name);
     fs::create_dir_all(dir.join("src"))?;

@@ -6,7 +6,7 @@ use std::io;
 use std::time::Duration;
 
 use control_rpc::blocking;
-use store_core::{Store, WriteTx};
+use store_core::{EachError, FailedItem, Store, WriteTx};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -34,21 +34,19 @@ where
     if items.is_empty() {
         return true;
     }
-    let apply = |tx: &mut WriteTx<'_, Orchestration>, item: &I| {
-        let applied = apply(tx, item);
-        applied.inspect_err(|error| tracing::warn!("cannot store a change: {error}"))
-    };
     loop {
-        match blocking(|| store.batch_each(items, apply)) {
-            Ok(too_large) => {
-                if !too_large.is_empty() {
-                    let changes = too_large.len();
-                    tracing::warn!(changes, "cannot store changes: too large for the log");
+        match blocking(|| store.batch_each(items, &apply)) {
+            Ok(()) => return true,
+            Err(EachError::Items(failed)) => {
+                for FailedItem { error, .. } in failed {
+                    tracing::warn!("cannot store a change: {error}");
                 }
                 return true;
             }
-            Err(error) if error.ends_writes() => return false,
-            Err(error) => tracing::warn!("cannot write to the log, retrying: {error}"),
+            Err(EachError::Stopped { cause, .. }) if cause.ends_writes() => return false,
+            Err(EachError::Stopped { cause, .. }) => {
+                tracing::warn!("cannot write to the log, retrying: {cause}")
+            }
         }
         sleep(RETRY_AFTER).await;
     }

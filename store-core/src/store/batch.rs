@@ -8,13 +8,9 @@ use crate::commit::transaction::OpenTransaction;
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::schema::Schema;
-use crate::schema::changes::{Changes, exempt_len};
+use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::wait::pending::Pending;
-
-/// Items that [`Store::batch_each`] has in flight at most. Enough to keep the log busy; more would only take memory, and make other writers
-/// wait behind them.
-const ITEMS_IN_FLIGHT_MAX: usize = 4_000;
 
 /// A batch in progress; see [`Store::batch`].
 pub struct Batch<'a, S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
@@ -148,82 +144,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             (Some(TransactionError::Rejected(never)), _) => match never {},
         };
         Err(BatchError { committed, cause })
-    }
-
-    /// Applies each item in a step of its own, and returns the items that are too large for the log.
-    ///
-    /// Prefer it to [`Store::batch`] if one bad item must not stop the others.
-    ///
-    /// If `apply` returns an error, its changes are undone and the other items continue. Items may be applied again after they were
-    /// committed, so `apply` must recognise them and change nothing. An item that fails after a
-    /// [`CascadeTooLarge`](crate::ReferenceError::CascadeTooLarge) counts as too large.
-    ///
-    /// # Errors
-    /// If a transaction is not committed. Earlier transactions stay committed.
-    ///
-    /// # Panics
-    /// Like [`Store::batch`].
-    ///
-    /// # Blocking
-    /// Like [`Store::batch`].
-    pub fn batch_each<'i, I, E>(
-        &self,
-        items: &'i [I],
-        mut apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
-    ) -> Result<Vec<&'i I>, TransactionError<Never>> {
-        let mut too_large = Vec::new();
-        for items in items.chunks(ITEMS_IN_FLIGHT_MAX) {
-            too_large.append(&mut self.batch_all(items, &mut apply)?);
-        }
-        Ok(too_large)
-    }
-
-    /// Like [`Store::batch_each`], in one batch.
-    fn batch_all<'i, I, E>(
-        &self,
-        items: &'i [I],
-        mut apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
-    ) -> Result<Vec<&'i I>, TransactionError<Never>> {
-        let (mut refused_above, mut may_exempt) = (usize::MAX, true);
-        loop {
-            let mut too_large = Vec::new();
-            let result = self.batch(|batch| {
-                for item in items {
-                    let mut fits = true;
-                    let _undone: Result<(), Option<E>> = batch.step(|tx| {
-                        let (before, earlier) = (tx.bytes(), tx.changes().len());
-                        tx.has_met_too_large = false;
-                        let applied = apply(tx, item);
-                        let excess = (tx.bytes() - before).saturating_sub(tx.limits().bytes);
-                        fits = match applied {
-                            Ok(()) if excess == 0 => true,
-                            Ok(()) => may_exempt && excess <= exempt_len(&tx.changes()[earlier..]),
-                            Err(_) => !tx.has_met_too_large,
-                        };
-                        applied.map_err(Some)?;
-                        if fits { Ok(()) } else { Err(None) }
-                    });
-                    if !fits {
-                        too_large.push(item);
-                    }
-                }
-                Ok(())
-            });
-            match result.map_err(|error| error.cause) {
-                // The log has now told its limit. Start over, with transactions that fit.
-                Err(TransactionError::Aborted(AbortReason::TooLarge { max, .. }))
-                    if max < refused_above =>
-                {
-                    refused_above = max;
-                }
-                // The log counts all bytes.
-                Err(TransactionError::Aborted(AbortReason::TooLarge { .. })) if may_exempt => {
-                    may_exempt = false;
-                }
-                Err(error) => return Err(error),
-                Ok(_) => return Ok(too_large),
-            }
-        }
     }
 }
 

@@ -25,6 +25,7 @@ mod quota;
 mod unread;
 
 pub(crate) mod batch;
+pub(crate) mod batch_each;
 
 pub(crate) mod delete_where;
 

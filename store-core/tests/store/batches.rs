@@ -7,8 +7,9 @@ use std::time::Duration;
 use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{AbortReason, Journal, JournalOptions, Loopback};
+use store_core::ItemError::{Rejected, TooLarge};
 use store_core::{
-    BatchReport, CreateError, Object, Operation, Query, Read, Store, StoreOptions,
+    BatchReport, CreateError, EachError, Object, Operation, Query, Read, Store, StoreOptions,
     TransactionError, Version, WriteTx,
 };
 
@@ -190,15 +191,16 @@ fn items_too_large_for_the_log_are_returned_and_all_others_are_committed() {
     store.update(|tx| tx.create(job("a")).map(drop)).unwrap();
     let large = "x".repeat(800);
     let items = ["a", &large, "b", "c"];
-    let too_large = store
-        .batch_each(&items, |tx, id| tx.create(job(id)).map(drop))
-        .unwrap();
-    assert_eq!(too_large, [&large]);
+    let ended = store.batch_each(&items, |tx, id| tx.create(job(id)).map(drop));
+    assert!(matches!(
+        failures(ended)[..],
+        [(0, Rejected(CreateError::Exists { .. })), (1, TooLarge)]
+    ));
     assert_eq!(ids(store.view().find(Query::all())), ["a", "b", "c"]);
 
     store.close();
     let error = store.batch_each(&["d"], |tx, id| tx.create(job(id)).map(drop));
-    assert!(error.unwrap_err().ends_writes());
+    assert!(matches!(error, Err(EachError::Stopped { next: 0, cause, .. }) if cause.ends_writes()));
 }
 
 #[test]

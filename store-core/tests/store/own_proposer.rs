@@ -212,8 +212,11 @@ fn batches_and_deletions_fit_a_limit_that_is_declared_or_only_enforced() {
         .collect();
     for open in [&declared as &dyn Fn(&str) -> _, &enforced] {
         let store = open("batch").unwrap();
-        let too_large = store.batch_each(&jobs, |tx, job| tx.create(job.clone()).map(drop));
-        assert_eq!(too_large.unwrap(), [&jobs[9]]);
+        let ended = store.batch_each(&jobs, |tx, job| tx.create(job.clone()).map(drop));
+        assert!(matches!(
+            failures(ended)[..],
+            [(9, store_core::ItemError::TooLarge)]
+        ));
         assert_eq!(store.view().len::<Job>(), 29);
         let limit = store.update(|tx| Ok::<_, ()>(tx.bytes_max()));
         assert_eq!(limit.unwrap().value, Some(LIMIT));

@@ -27,6 +27,7 @@ use crate::plan::Dropped::{Kept, Superseded};
 use crate::plan::{Change, Grant, Plan, Reports, ServiceChange, Step, TOO_LARGE};
 use crate::rewind::rewind_in;
 use crate::size::{Content, fits};
+use crate::steps::write_what_applies;
 
 /// Number of transactions that may wait for the loops, for example while they commit a large plan. A million new tasks take 5 000.
 const TRANSACTIONS_BEHIND_MAX: usize = 1 << 16;
@@ -201,7 +202,7 @@ where
     let check = |tx: &WriteTx<'_, S>| (tx.epoch() == epoch).then_some(()).ok_or(Superseded);
     // After a superseded step, the loops receive the event of the change that came first.
     if !plan.grants.is_empty() {
-        store.batch_each(&plan.grants, |tx, grant| {
+        write_what_applies(store, &plan.grants, |tx, grant| {
             check(tx)?;
             let content = match grant {
                 Grant::Note { .. } | Grant::UpdateNote { .. } => Content::Status,
@@ -214,7 +215,7 @@ where
         })?;
     }
     let (mut too_large, mut kept) = (Vec::new(), Refusals::new());
-    let refused = store.batch_each(plan.steps(), |tx, step| {
+    let refused = write_what_applies(store, plan.steps(), |tx, step| {
         check(tx)?;
         let apply = |tx: &mut WriteTx<'_, Orchestration>| plan.apply(step, tx);
         match Orchestration::write(tx, |tx| fits(tx, plan.bytes_max, Content::of(step), apply)) {

@@ -55,6 +55,8 @@ mod kept;
 
 mod manager;
 
+mod steps;
+
 mod rewind;
 
 mod last_failure;

@@ -16,6 +16,7 @@ use store_objects::{Id, Orchestration, task};
 
 use crate::completion::modify_service;
 use crate::control_loop::View;
+use crate::steps::write_what_applies;
 use crate::tasks::{created, reached, updated};
 use crate::update_note::UpdateNote;
 
@@ -48,7 +49,7 @@ where
     let first = now - Duration::from_nanos(stamps.len() as u64);
     let notes = notes(&view, &stamps);
     if !notes.is_empty() {
-        store.batch_each(&notes, |tx, (task, note)| {
+        write_what_applies(store, &notes, |tx, (task, note)| {
             Orchestration::write(tx, |tx| {
                 tx.modify::<Task>(Id::new(task), |it| note.write(it))
                     .map(drop)
@@ -56,7 +57,7 @@ where
         })?;
     }
     if !stamps.is_empty() {
-        store.batch_each(&stamps, |tx, (time, stamped)| {
+        write_what_applies(store, &stamps, |tx, (time, stamped)| {
             Orchestration::write(tx, |tx| stamped.set(tx, *time, first))
         })?;
     }

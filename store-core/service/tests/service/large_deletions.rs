@@ -11,8 +11,8 @@ use proposer::{
 };
 use serde::{Deserialize, Serialize};
 use store_core::{
-    AbortReason, Changes, Meta, Object, Query, Read as _, Schema, Store, TransactionError, Version,
-    WriteTx, schema,
+    AbortReason, Changes, EachError, FailedItem, ItemError, Meta, Object, Query, Read as _, Schema,
+    Store, TransactionError, Version, WriteTx, schema,
 };
 use store_service::{
     Commands, ExecuteError, Receipt, RequestId, StoreRefusal, TypedCommand, expire,
@@ -223,8 +223,17 @@ async fn on_a_log_that_exempts_nothing_a_large_object_blocks_no_others() {
         store.update(|tx| tx.create(note(id, bytes))).unwrap();
     }
     log.1.store(LIMIT, Ordering::Relaxed);
-    let too_large = store.batch_each(&[0, 1], |tx, id| tx.delete::<Note>(id).map(drop));
-    assert_eq!(too_large.unwrap(), [&1]);
+    let ended = store.batch_each(&[0, 1], |tx, id| tx.delete::<Note>(id).map(drop));
+    let Err(EachError::Items(failed)) = ended else {
+        panic!("{ended:?}")
+    };
+    assert!(matches!(
+        failed[..],
+        [FailedItem {
+            index: 1,
+            error: ItemError::TooLarge
+        }]
+    ));
     expire_until(&store, 1).await;
     assert!(store.view().get::<Note>(&1).is_some());
 }

@@ -246,5 +246,6 @@ fn batch_each_returns_an_item_whose_cascade_is_too_large() {
     );
     let delete =
         |tx: &mut Tx<'_>, name: &&str| Hardware::write(tx, |tx| tx.delete::<Host>(name).map(drop));
-    assert_eq!(store.batch_each(&["a", "b"], delete).unwrap(), [&"a"]);
+    let failed = crate::support::failures(store.batch_each(&["a", "b"], delete));
+    assert!(matches!(failed[..], [(0, store_core::ItemError::TooLarge)]));
 }

@@ -114,8 +114,11 @@ fn each_operation_sees_the_earlier_ones_of_its_transaction_but_no_undone_step() 
 fn a_batch_goes_on_after_a_violation() {
     let store = store_of![host("a")];
     let machines = [machine(1, "a"), machine(2, "b"), machine(3, "a")];
-    let too_large = store.batch_each(&machines, |tx, it| tx.create(it.clone()).map(drop));
-    assert!(too_large.unwrap().is_empty());
+    let ended = store.batch_each(&machines, |tx, it| tx.create(it.clone()).map(drop));
+    assert!(matches!(
+        crate::support::failures(ended)[..],
+        [(1, store_core::ItemError::Rejected(_))]
+    ));
     assert_eq!(contents(&store.view()), "host a, machine 1, machine 3");
 }
 

@@ -299,3 +299,18 @@ pub fn create(store: &Store<Runner>, jobs: impl IntoIterator<Item = Job>) -> Ver
 pub fn ids<'a>(rows: impl Iterator<Item = &'a Arc<Job>>) -> Vec<&'a str> {
     rows.map(|job| job.id.as_str()).collect()
 }
+
+/// Returns the index and the error of each item that `batch_each` has not committed.
+#[track_caller]
+pub(crate) fn failures<E: std::fmt::Debug>(
+    ended: Result<(), store_core::EachError<E>>,
+) -> Vec<(usize, store_core::ItemError<E>)> {
+    match ended {
+        Ok(()) => Vec::new(),
+        Err(store_core::EachError::Items(failed)) => failed
+            .into_iter()
+            .map(|item| (item.index, item.error))
+            .collect(),
+        Err(stopped) => panic!("{stopped:?}"),
+    }
+}

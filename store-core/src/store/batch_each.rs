@@ -1,0 +1,171 @@
+//! A batch with one step for each item of a list, in which a failed item does not stop the others.
+//!
+//! Invariant: a committed item is never applied again, and each other item is in the error.
+
+use std::convert::Infallible;
+use std::fmt;
+
+use proposer::{AbortReason, Proposer};
+
+use crate::commit::write::WriteTx;
+use crate::object::error::TransactionError;
+use crate::schema::Schema;
+use crate::schema::changes::{Changes, exempt_len};
+use crate::store::Store;
+
+/// Items in flight at most. Enough to keep the log busy; more would only take memory, and make other writers wait behind them.
+const ITEMS_IN_FLIGHT_MAX: usize = 4_000;
+
+/// Why [`Store::batch_each`] has not committed all items.
+#[derive(Debug)]
+pub enum EachError<E> {
+    /// These items have failed, and all others are committed. The list is in the order of the items, and never empty.
+    Items(Vec<FailedItem<E>>),
+    /// A transaction was not committed, so the call has stopped.
+    #[non_exhaustive]
+    Stopped {
+        /// The index from which to continue. After [`TransactionError::Unknown`], some items from there on may be committed.
+        next: usize,
+        /// The items before `next` that have failed. The others before it are committed.
+        failed: Vec<FailedItem<E>>,
+        /// The failure of the transaction.
+        cause: TransactionError<Infallible>,
+    },
+}
+
+/// An item whose changes were undone.
+#[derive(Debug, PartialEq, Eq)]
+pub struct FailedItem<E> {
+    /// Its index in the list.
+    pub index: usize,
+    /// Why it has failed.
+    pub error: ItemError<E>,
+}
+
+/// Why an item has failed.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ItemError<E> {
+    /// The closure has returned this error.
+    #[error("{0}")]
+    Rejected(E),
+    /// Its changes do not fit into one transaction of the log, or it has failed after a
+    /// [`CascadeTooLarge`](crate::ReferenceError::CascadeTooLarge).
+    #[error("its changes are too large for the log")]
+    TooLarge,
+}
+
+impl<E: fmt::Display> fmt::Display for EachError<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Items(failed) => {
+                write!(
+                    f,
+                    "{} of the items failed, and the others are committed",
+                    failed.len()
+                )?;
+                failed
+                    .first()
+                    .map_or(Ok(()), |FailedItem { index, error }| {
+                        write!(f, "; the first has index {index}: {error}")
+                    })
+            }
+            Self::Stopped { next, cause, .. } => write!(
+                f,
+                "the batch has stopped at the item with index {next}: {cause}"
+            ),
+        }
+    }
+}
+
+impl<E: fmt::Debug + fmt::Display> std::error::Error for EachError<E> {}
+
+impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+    /// Applies each item in an atomic step of its own, in as few transactions as the limits allow. Returns when all items are committed.
+    ///
+    /// Prefer it to [`Store::batch`] if one bad item must not stop the others: if `apply` returns an error, its changes are undone, and
+    /// the other items still commit. Like the closure of [`Store::update`], `apply` may run several times for one commit.
+    ///
+    /// # Errors
+    /// If any item fails, with each such item and its error. Also if a transaction is not committed; earlier ones stay committed.
+    ///
+    /// # Panics
+    /// Like [`Store::batch`].
+    ///
+    /// # Blocking
+    /// Like [`Store::batch`].
+    pub fn batch_each<I, E>(
+        &self,
+        items: &[I],
+        mut apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
+    ) -> Result<(), EachError<E>> {
+        let mut failed = Vec::new();
+        let mut next = 0;
+        let mut refused_above = usize::MAX;
+        let mut may_exempt = true;
+        while next < items.len() {
+            let end = items.len().min(next + ITEMS_IN_FLIGHT_MAX);
+            let mut applied = Vec::new();
+            let result = self.batch(|batch| {
+                for (index, item) in (next..end).zip(&items[next..]) {
+                    match batch.step(|tx| within_limit(tx, may_exempt, |tx| apply(tx, item))) {
+                        Ok(()) => applied.push(index),
+                        Err(error) => failed.push(FailedItem { index, error }),
+                    }
+                }
+                Ok(())
+            });
+            let Err(error) = result else {
+                next = end;
+                continue;
+            };
+            // An item after the last committed one may have failed because of changes that are now lost.
+            next = applied[..error.committed.steps]
+                .last()
+                .map_or(next, |last| last + 1);
+            failed.retain(|item| item.index < next);
+            match error.cause {
+                // The log has now told its limit, so the next transactions fit.
+                TransactionError::Aborted(AbortReason::TooLarge { max, .. })
+                    if max < refused_above =>
+                {
+                    refused_above = max
+                }
+                // The log counts all bytes.
+                TransactionError::Aborted(AbortReason::TooLarge { .. }) if may_exempt => {
+                    may_exempt = false
+                }
+                cause => {
+                    return Err(EachError::Stopped {
+                        next,
+                        failed,
+                        cause,
+                    });
+                }
+            }
+        }
+        if failed.is_empty() {
+            Ok(())
+        } else {
+            Err(EachError::Items(failed))
+        }
+    }
+}
+
+/// Applies an item, and fails if its changes alone exceed the limit of the log.
+fn within_limit<S: Schema, E>(
+    tx: &mut WriteTx<'_, S>,
+    may_exempt: bool,
+    apply: impl FnOnce(&mut WriteTx<'_, S>) -> Result<(), E>,
+) -> Result<(), ItemError<E>> {
+    let bytes_before = tx.bytes();
+    let changes_before = tx.changes().len();
+    tx.has_met_too_large = false;
+    let applied = apply(tx);
+    let excess = (tx.bytes() - bytes_before).saturating_sub(tx.limits().bytes);
+    match applied {
+        Ok(()) if excess == 0 => Ok(()),
+        Ok(()) if may_exempt && excess <= exempt_len(&tx.changes()[changes_before..]) => Ok(()),
+        Err(error) if !tx.has_met_too_large => Err(ItemError::Rejected(error)),
+        _ => Err(ItemError::TooLarge),
+    }
+}

@@ -86,6 +86,8 @@ impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
         watch: StoreWatch<Orchestration>,
         resume_from: Option<Version>,
     ) -> Result<(Version, Subscription<Orchestration>), Refusal> {
+        // Such a batch ends the stream with the advice to list again, because no attempt to resume would succeed.
+        let watch = watch.with_merged_batches();
         let Some(version) = resume_from else {
             let (view, subscription) = self.store.view_and_watch(watch);
             return Ok((view.version(), subscription));

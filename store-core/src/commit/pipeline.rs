@@ -557,7 +557,9 @@ impl<S: Schema> Pipeline<S> {
         let forgotten = self.history.begin(version, epoch);
         // Tell the watchers even if nothing differs: changes in between may have cancelled out.
         if version > self.committed.position.version {
-            self.history.epochs().install(version);
+            self.history
+                .epochs()
+                .install(self.committed.position.version, version);
             effects.news.push(News {
                 version,
                 events: difference.into(),

@@ -81,7 +81,8 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     pub fn follow(&self, watch: Watch<S>) -> Follow<S> {
         Follow {
             store: Box::new(self.clone().retyped().downgrade()),
-            watch,
+            // A snapshot replaces such a batch.
+            watch: watch.with_merged_batches(),
             epoch: Epoch::ZERO,
             resumes: true,
             reach: Reach::Log,

@@ -13,7 +13,7 @@ use crate::store::replay::{Reach, Replay};
 use crate::view::snapshot::Snapshot;
 use crate::wait::position::{Epochs, Position};
 use crate::watch::Watch;
-use crate::watch::subscription::{Live, Part, Source, Subscription, WatchEnd};
+use crate::watch::subscription::{Live, Origin, Part, Source, Subscription, WatchEnd};
 
 /// # Watches that report their gaps
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
@@ -30,7 +30,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     ///
     /// Does not stop writers: it starts the watch, takes the snapshot, then skips the events that the snapshot already contains.
     ///
-    /// Like [`Store::view`], it cannot wait, so check [`Snapshot::has_state`]. `Store::follow` waits for a state.
+    /// Like [`Store::view`], it cannot wait for [a state](Snapshot::has_state). `Store::follow` waits for a state.
     #[must_use = "dropping the subscription ends the watch"]
     pub fn view_and_watch(&self, watch: Watch<S>) -> (Snapshot<S>, Subscription<S>) {
         if self.check_process().is_err() {
@@ -156,11 +156,13 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 
     pub(crate) fn subscribe(&self, watch: Watch<S>) -> Live<S> {
-        Live {
-            subscriber: watch.subscribe(&self.shared().watchers),
+        let origin = Origin {
             epochs: Arc::clone(&self.shared().epochs),
             versions: Arc::clone(&self.shared().versions),
-        }
+            takes_merged: watch.takes_merged,
+        };
+        let subscriber = watch.subscribe(&self.shared().watchers);
+        Live { subscriber, origin }
     }
 }
 

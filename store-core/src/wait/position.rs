@@ -105,7 +105,8 @@ pub(crate) struct Epochs(Mutex<Breaks>);
 #[derive(Debug, Default)]
 struct Breaks {
     begun: Vec<Position>,
-    installed: Vec<Version>,
+    /// The version of each installed state, and the version that the store had before.
+    installed: Vec<(Version, Version)>,
 }
 
 impl Epochs {
@@ -118,9 +119,9 @@ impl Epochs {
         }
     }
 
-    /// Records that a saved state has brought the store to this version. Versions must be ascending.
-    pub(crate) fn install(&self, version: Version) {
-        lock(&self.0).installed.push(version);
+    /// Records that a saved state has brought the store from `before` to `version`. Versions must be ascending.
+    pub(crate) fn install(&self, before: Version, version: Version) {
+        lock(&self.0).installed.push((version, before));
     }
 
     /// Returns a version with its epoch.
@@ -128,15 +129,18 @@ impl Epochs {
         self.describe(version).0
     }
 
-    /// Returns a version with its epoch, and whether a saved state has brought the store to it.
-    pub(crate) fn describe(&self, version: Version) -> (Position, bool) {
+    /// Returns a version with its epoch, and the version before it if a saved state has brought the store to it.
+    pub(crate) fn describe(&self, version: Version) -> (Position, Option<Version>) {
         let Breaks { begun, installed } = &*lock(&self.0);
         let before = begun.partition_point(|begin| begin.version <= version);
         let epoch = before
             .checked_sub(1)
             .map_or(Epoch::ZERO, |last| begun[last].epoch);
-        let is_installed = installed.binary_search(&version).is_ok();
-        (Position { epoch, version }, is_installed)
+        let at = installed.binary_search_by_key(&version, |(reached, _)| *reached);
+        (
+            Position { epoch, version },
+            at.ok().map(|at| installed[at].1),
+        )
     }
 
     /// Returns the first version of the newest epoch.

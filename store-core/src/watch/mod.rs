@@ -53,6 +53,7 @@ pub struct Watch<S: Schema> {
     bookmarks_every: Option<u32>,
     capacity: Option<usize>,
     is_limited_in_bytes: bool,
+    pub(crate) takes_merged: bool,
 }
 
 impl<S: Schema> Watch<S> {
@@ -84,7 +85,7 @@ impl<S: Schema> Watch<S> {
     /// Matches every change of an object that matches the query before or after the change. So you also learn when an object
     /// stops matching; [`EventBatch::results`](crate::EventBatch::results) distinguishes the cases.
     ///
-    /// The order and limit of the query are ignored. The watch never receives an object that matches neither before nor after the
+    /// Changes come in the order of their commits. The watch never receives an object that matches neither before nor after the
     /// change. If that depends on an old object that the log no longer has, the watch cannot resume from before the change: see
     /// [`Store::watch_from`](crate::Store::watch_from).
     ///
@@ -109,7 +110,8 @@ impl<S: Schema> Watch<S> {
 
     /// Matches every change that any of these watches matches. Each event is received once.
     ///
-    /// The result has the most frequent bookmarks and the largest capacity that any of the watches has, including the default.
+    /// The result has the most frequent bookmarks and the largest capacity that any of the watches has, including the default. It takes
+    /// [merged batches](Watch::with_merged_batches) only if all of the watches do.
     ///
     /// # Complexity
     /// Like [`Query::any_of`]: a change is looked up among the keys and ranges of the watches, and only those are checked that it meets.
@@ -118,7 +120,9 @@ impl<S: Schema> Watch<S> {
         let mut selection = Selection::NOTHING;
         let mut accepts = Vec::new();
         let (mut bookmarks_every, mut capacity, mut is_limited_in_bytes) = (None, None, true);
+        let mut takes_merged = true;
         for watch in watches {
+            takes_merged &= watch.takes_merged;
             is_limited_in_bytes &= watch.is_limited_in_bytes;
             bookmarks_every = bookmarks_every
                 .into_iter()
@@ -140,6 +144,7 @@ impl<S: Schema> Watch<S> {
             bookmarks_every,
             capacity,
             is_limited_in_bytes,
+            takes_merged,
             ..Self::of(selection, Some(Arc::new(accept)))
         }
     }
@@ -192,6 +197,14 @@ impl<S: Schema> Watch<S> {
         self
     }
 
+    /// Accepts [merged batches](crate::EventBatch::is_merged), which suffice to keep a copy of the state current. By default, a watch ends with
+    /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged) where its replica has skipped transactions.
+    #[must_use]
+    pub const fn with_merged_batches(mut self) -> Self {
+        self.takes_merged = true;
+        self
+    }
+
     /// Sets the size of the watcher's buffer, in transactions. The minimum is 1. Default: 1 024.
     ///
     /// The watch is then exempt from the [limit in bytes](crate::Store::set_unread_bytes_max), so its buffer can keep any amount of memory.
@@ -219,6 +232,7 @@ impl<S: Schema> Watch<S> {
             bookmarks_every: None,
             capacity: None,
             is_limited_in_bytes: true,
+            takes_merged: false,
         }
     }
 

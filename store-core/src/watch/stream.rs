@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures_core::Stream;
@@ -12,10 +11,9 @@ use watch_queue::SubscriberStream;
 
 use crate::schema::Schema;
 use crate::schema::event::Event;
-use crate::wait::position::{Epochs, Position};
-use crate::wait::wait_for::Versions;
+use crate::wait::position::Position;
 use crate::watch::subscription::{
-    EventBatch, Live, Part, ReadNext, Source, Subscription, WatchEnd,
+    EventBatch, Live, Origin, Part, ReadNext, Source, Subscription, WatchEnd,
 };
 
 /// A stream of the batches of a subscription. See [`Subscription::into_stream`].
@@ -28,7 +26,7 @@ pub struct SubscriptionStream<S: Schema> {
 /// The source of further batches.
 enum Stage<S: Schema> {
     Past(ReadNext<S>),
-    Live(SubscriberStream<Event<S>>, Arc<Epochs>, Arc<Versions>),
+    Live(SubscriberStream<Event<S>>, Origin),
     Ended(Option<WatchEnd>),
 }
 
@@ -55,7 +53,7 @@ impl<S: Schema> Subscription<S> {
 
 impl<S: Schema> Stage<S> {
     fn of(live: Live<S>) -> Self {
-        Self::Live(live.subscriber.into_stream(), live.epochs, live.versions)
+        Self::Live(live.subscriber.into_stream(), live.origin)
     }
 }
 
@@ -69,14 +67,14 @@ impl<S: Schema> SubscriptionStream<S> {
     /// Like [`Subscription::progress`]. Also `None` after the stream has ended.
     #[must_use]
     pub fn progress(&self) -> Option<Position> {
-        let Stage::Live(live, epochs, _) = &self.stage else {
+        let Stage::Live(live, origin) = &self.stage else {
             return None;
         };
         if !self.replay.is_empty() {
             return None;
         }
         let at = live.progress()?;
-        Some(epochs.position(Version::new(at.get())))
+        Some(origin.epochs.position(Version::new(at.get())))
     }
 }
 
@@ -101,11 +99,14 @@ impl<S: Schema> Stream for SubscriptionStream<S> {
                 context.waker().wake_by_ref();
                 Poll::Pending
             }
-            Stage::Live(live, epochs, versions) => {
-                if let Some(next) = ready!(Pin::new(live).poll_next(context)) {
-                    return Poll::Ready(Some(Ok(Live::batch(epochs, next?))));
-                }
-                let end = WatchEnd::closed(versions);
+            Stage::Live(live, origin) => {
+                let end = match ready!(Pin::new(live).poll_next(context)) {
+                    Some(next) => match origin.batch(next?) {
+                        Ok(batch) => return Poll::Ready(Some(Ok(batch))),
+                        Err(end) => end,
+                    },
+                    None => WatchEnd::closed(&origin.versions),
+                };
                 self.stage = Stage::Ended(Some(end));
                 self.poll_next(context)
             }

@@ -47,7 +47,8 @@ impl<S: Schema> EventBatch<S> {
     /// the leader's saved state instead.
     ///
     /// The events are then the difference between the two states. They bring a copy of the state up to date, but lack the changes in
-    /// between, such as an object that was created and deleted again. So every watch receives this batch, even if no event matches.
+    /// between, such as an object that was created and deleted again. Only a watch [that accepts them](crate::Watch::with_merged_batches)
+    /// receives such batches, and does so even if no event matches.
     ///
     /// The history does not keep a merged batch. A watch that resumes from before it gets the single transactions if the log has them, and
     /// otherwise an error. `Store::follow` returns a snapshot instead of a merged batch.
@@ -106,8 +107,8 @@ impl<S: Schema> fmt::Debug for EventBatch<S> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum WatchEnd {
-    /// The watcher fell behind by more than its buffer or the log can hold. Watch again from this version; that fails if the history no
-    /// longer has everything that the watch needs.
+    /// The watcher fell behind by more than its buffer or the log can hold, or its replica has received a saved state in place of
+    /// transactions. Watch again from this version; that fails if the history no longer has everything that the watch needs.
     #[error("the watch fell behind; resume it from version {resume_from}")]
     Lagged {
         /// The watcher has received everything up to this version, and nothing after it.
@@ -177,7 +178,7 @@ pub(crate) enum Source<S: Schema> {
     Past(ReadNext<S>),
     /// New commits.
     Live(Live<S>),
-    /// None, because reading the past failed.
+    /// None, because reading the past failed, or the replica has skipped transactions.
     Ended(WatchEnd),
 }
 
@@ -191,39 +192,34 @@ pub(crate) struct Part<S: Schema> {
 /// Reads the next part.
 pub(crate) type ReadNext<S> = Box<dyn FnMut() -> Result<Part<S>, WatchEnd> + Send + Sync>;
 
-/// The next batch, or the source to receive it from.
-enum Next<'a, S: Schema> {
-    Batch(EventBatch<S>),
-    Live(&'a Live<S>),
-}
-
 /// The part of a subscription that receives new commits.
 pub(crate) struct Live<S: Schema> {
     pub(crate) subscriber: Subscriber<Event<S>>,
+    pub(crate) origin: Origin,
+}
+
+/// What a watch needs to interpret the batches and the end of the queue.
+pub(crate) struct Origin {
     pub(crate) epochs: Arc<Epochs>,
     /// Knows why the store stopped committing.
     pub(crate) versions: Arc<Versions>,
+    pub(crate) takes_merged: bool,
 }
 
-impl<S: Schema> Live<S> {
-    /// Converts a batch of the queue.
-    pub(crate) fn batch(epochs: &Epochs, batch: Batch<Event<S>>) -> EventBatch<S> {
-        let (position, is_merged) = epochs.describe(Version::new(batch.at.get()));
-        EventBatch {
-            position,
-            events: batch.events,
-            is_merged,
+impl Origin {
+    /// Converts a batch of the queue. After an error, the watch must end.
+    pub(crate) fn batch<S: Schema>(
+        &self,
+        batch: Batch<Event<S>>,
+    ) -> Result<EventBatch<S>, WatchEnd> {
+        match self.epochs.describe(Version::new(batch.at.get())) {
+            (_, Some(resume_from)) if !self.takes_merged => Err(WatchEnd::Lagged { resume_from }),
+            (position, skipped_from) => Ok(EventBatch {
+                position,
+                events: batch.events,
+                is_merged: skipped_from.is_some(),
+            }),
         }
-    }
-
-    /// Skips all transactions up to this version.
-    pub(crate) fn skip_through(&mut self, version: Version) {
-        let position = watch_queue::Position::new(version.get());
-        self.subscriber.skip_through(position);
-    }
-
-    fn convert(&self, batch: Batch<Event<S>>) -> EventBatch<S> {
-        Self::batch(&self.epochs, batch)
     }
 
     /// Returns why there is no next batch.
@@ -232,6 +228,14 @@ impl<S: Schema> Live<S> {
             WatchEnd::Closed => WatchEnd::closed(&self.versions),
             end => end,
         }
+    }
+}
+
+impl<S: Schema> Live<S> {
+    /// Skips all transactions up to this version.
+    pub(crate) fn skip_through(&mut self, version: Version) {
+        let position = watch_queue::Position::new(version.get());
+        self.subscriber.skip_through(position);
     }
 }
 
@@ -257,17 +261,25 @@ impl<S: Schema> Subscription<S> {
         true
     }
 
-    /// Returns the next past batch. If there is none, returns the source of new commits.
-    fn next(&mut self) -> Result<Next<'_, S>, WatchEnd> {
+    /// Returns the next past batch, or else asks the queue with `receive`. `None` if the queue has no batch yet.
+    fn next(
+        &mut self,
+        receive: impl FnOnce(&Subscriber<Event<S>>) -> Option<Result<Batch<Event<S>>, RecvError>>,
+    ) -> Option<Result<EventBatch<S>, WatchEnd>> {
         while self.refill() {}
-        match (self.replay.pop_front(), &self.source) {
-            (Some(batch), _) => Ok(Next::Batch(batch)),
-            (None, Source::Live(live)) => Ok(Next::Live(live)),
-            (None, Source::Ended(end)) => Err(end.clone()),
+        let Live { subscriber, origin } = match (self.replay.pop_front(), &self.source) {
+            (Some(batch), _) => return Some(Ok(batch)),
+            (None, Source::Live(live)) => live,
+            (None, Source::Ended(end)) => return Some(Err(end.clone())),
             (None, Source::Past(_)) => {
                 unreachable!("the loop reads until there is a batch or another source")
             }
-        }
+        };
+        let next = match receive(subscriber)? {
+            Ok(batch) => origin.batch(batch),
+            Err(error) => return Some(Err(origin.end(error))),
+        };
+        Some(next.inspect_err(|end| self.source = Source::Ended(end.clone())))
     }
 
     /// Returns the position up to which the watcher has received everything. `None` if a batch is waiting or the watch has ended.
@@ -279,7 +291,7 @@ impl<S: Schema> Subscription<S> {
         match &self.source {
             Source::Live(live) if self.replay.is_empty() => {
                 let at = live.subscriber.progress()?;
-                Some(live.epochs.position(Version::new(at.get())))
+                Some(live.origin.epochs.position(Version::new(at.get())))
             }
             _ => None,
         }
@@ -293,13 +305,8 @@ impl<S: Schema> Subscription<S> {
     /// # Blocking
     /// Blocks until there is a batch.
     pub fn recv(&mut self) -> Result<EventBatch<S>, WatchEnd> {
-        match self.next()? {
-            Next::Batch(batch) => Ok(batch),
-            Next::Live(live) => match live.subscriber.recv() {
-                Ok(batch) => Ok(live.convert(batch)),
-                Err(end) => Err(live.end(end)),
-            },
-        }
+        self.next(|queue| Some(queue.recv()))
+            .expect("a result, because the queue waits for one")
     }
 
     /// Async version of [`Subscription::recv`]. Works with any executor, and needs the feature `stream`.
@@ -321,14 +328,11 @@ impl<S: Schema> Subscription<S> {
                 context.waker().wake_by_ref();
                 return Poll::Pending;
             }
-            match self.next()? {
-                Next::Batch(batch) => Poll::Ready(Ok(batch)),
-                Next::Live(live) => live
-                    .subscriber
-                    .poll_recv(context)
-                    .map_ok(|batch| live.convert(batch))
-                    .map_err(|end| live.end(end)),
-            }
+            let next = self.next(|queue| match queue.poll_recv(context) {
+                Poll::Ready(next) => Some(next),
+                Poll::Pending => None,
+            });
+            next.map_or(Poll::Pending, Poll::Ready)
         })
         .await
     }
@@ -341,14 +345,12 @@ impl<S: Schema> Subscription<S> {
     /// # Blocking
     /// A watch that resumes from the log may read from disk.
     pub fn try_recv(&mut self) -> Result<EventBatch<S>, NoBatch> {
-        match self.next()? {
-            Next::Batch(batch) => Ok(batch),
-            Next::Live(live) => match live.subscriber.try_recv() {
-                Ok(batch) => Ok(live.convert(batch)),
-                Err(TryRecvError::Empty) => Err(NoBatch::Empty),
-                Err(TryRecvError::Ended(end)) => Err(NoBatch::Ended(live.end(end))),
-            },
-        }
+        let next = self.next(|queue| match queue.try_recv() {
+            Ok(batch) => Some(Ok(batch)),
+            Err(TryRecvError::Empty) => None,
+            Err(TryRecvError::Ended(end)) => Some(Err(end)),
+        });
+        Ok(next.ok_or(NoBatch::Empty)??)
     }
 
     /// Waits for the next batch, up to a timeout.
@@ -359,14 +361,12 @@ impl<S: Schema> Subscription<S> {
     /// # Blocking
     /// Blocks for at most `timeout`. A watch that resumes from the log may read from disk first.
     pub fn recv_timeout(&mut self, timeout: Duration) -> Result<EventBatch<S>, NoBatch> {
-        match self.next()? {
-            Next::Batch(batch) => Ok(batch),
-            Next::Live(live) => match live.subscriber.recv_timeout(timeout) {
-                Ok(batch) => Ok(live.convert(batch)),
-                Err(RecvTimeoutError::Timeout) => Err(NoBatch::Empty),
-                Err(RecvTimeoutError::Ended(end)) => Err(NoBatch::Ended(live.end(end))),
-            },
-        }
+        let next = self.next(|queue| match queue.recv_timeout(timeout) {
+            Ok(batch) => Some(Ok(batch)),
+            Err(RecvTimeoutError::Timeout) => None,
+            Err(RecvTimeoutError::Ended(end)) => Some(Err(end)),
+        });
+        Ok(next.ok_or(NoBatch::Empty)??)
     }
 }
 

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use control_authority::is_same_token;
-use control_core::plumbing::cluster_object;
+use control_core::plumbing::{cluster_object, require_state};
 use control_core::{NodeRefusal, Refusal};
 use control_rpc::node_ca_server::NodeCa;
 use controlapi_manager::join::AS_MANAGER_HEADER;
@@ -85,9 +85,9 @@ impl<P: Proposer<Changes<Orchestration>>> NodeCaService<P> {
         if id.is_empty() {
             return Err(Refusal::Required("InvalidArgument; node_id is missing"));
         }
-        let (view, changes) = self
-            .store
-            .view_and_watch(Watch::object::<Node>(Id::new(id)));
+        let watch = Watch::object::<Node>(Id::new(id)).with_merged_batches();
+        let (view, changes) = self.store.view_and_watch(watch);
+        require_state(&view)?;
         let mut node = view.get::<Node>(Id::new(id)).cloned();
         let mut changes = changes.into_stream();
         loop {

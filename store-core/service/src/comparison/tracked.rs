@@ -30,7 +30,7 @@ impl<S: Schema> TrackedState<S> {
     #[must_use]
     pub fn begin(store: &Store<S>) -> Self {
         let watch = Watch::everything().with_capacity(TRANSACTIONS_MAX);
-        let (view, changes) = store.view_and_watch(watch.limited_in_bytes());
+        let (view, changes) = store.view_and_watch(watch.limited_in_bytes().with_merged_batches());
         Self {
             view,
             changes: changes.into_stream(),

@@ -125,6 +125,7 @@ pub use object::index::Index;
 pub use object::key::{KEY_BYTES_MAX, Key};
 #[doc(hidden)]
 pub use object::key::{KeyPart, UnsizedKeyPart};
+pub use object::limited::Limited;
 #[cfg(feature = "derive")]
 pub use object::messagepack;
 pub use object::meta::Meta;
@@ -146,10 +147,11 @@ pub use schema::kind::{Checked, Kind, Rules};
 pub use store::Store;
 pub use store::backup::{Backup, BackupError, PendingBackup};
 pub use store::batch::{Batch, BatchError, BatchReport};
+pub use store::batch_each::{EachError, FailedItem, ItemError};
 #[cfg(feature = "stream")]
 pub use store::follow::{Follow, Followed};
 pub use store::health::Stats;
-pub use store::read::ViewError;
+pub use store::read::{NoState, ViewError};
 pub use store::restore_error::RestoreStateError;
 #[cfg(feature = "derive")]
 pub use store_derive::{Key, Object};

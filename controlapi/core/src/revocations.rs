@@ -119,7 +119,7 @@ fn record(
 /// Whether any revocation waits outside of the list.
 #[must_use]
 pub fn has_records(store: &Store<Orchestration>) -> bool {
-    store.view().find(records()).next().is_some()
+    store.partial_view().find(records()).next().is_some()
 }
 
 /// Moves as many records into the list as it and the transaction have room for.

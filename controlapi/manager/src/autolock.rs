@@ -61,7 +61,7 @@ impl Setting {
 
     /// `None` while the store has no cluster object.
     pub fn stored(store: &Store<Orchestration>) -> Option<Self> {
-        Some(Self::of(cluster_object(&store.view()).ok()?))
+        Some(Self::of(cluster_object(&store.partial_view()).ok()?))
     }
 }
 
@@ -166,7 +166,7 @@ impl Autolock {
             Some(_) => None,
         };
         let was_encrypted = matches!(self.vault.mode(), Mode::Encrypted(_));
-        let (view, old) = (self.store.view(), self.vault.key());
+        let (view, old) = (self.store.partial_view(), self.vault.key());
         let is_unseen = cluster_object(&view).is_ok_and(|cluster| unseen_key(cluster).is_some());
         if let Some(key) = key.filter(|key| is_unseen && old.as_ref() != Some(key)) {
             blocking(|| previous_keys::add(self.vault.dir(), old.as_ref(), key))
@@ -191,7 +191,7 @@ impl Autolock {
 
     /// Whether previous keys open the directory, although it has the cluster's key and a client has received that.
     fn has_obsolete_keys(&self) -> bool {
-        let is_settled = cluster_object(&self.store.view()).is_ok_and(|cluster| {
+        let is_settled = cluster_object(&self.store.partial_view()).is_ok_and(|cluster| {
             unseen_key(cluster).is_none() && self.is_followed(&Setting::of(cluster))
         });
         is_settled && previous_keys::exist(self.vault.dir())

@@ -89,7 +89,7 @@ impl Demotion {
 
     /// Fails if this manager is demoted.
     pub fn check(&self) -> Result<(), NodeRefusal> {
-        let view = self.0.store.view();
+        let view = self.0.store.partial_view();
         if self.version(&view).is_none() {
             return Ok(());
         }
@@ -165,7 +165,7 @@ impl Demotion {
         let mut known = self.0.known.subscribe();
         let mut was_demoted = false;
         loop {
-            let version = self.version(&self.0.store.view());
+            let version = self.version(&self.0.store.partial_view());
             if version.is_some() != was_demoted {
                 was_demoted = version.is_some();
                 self.record(version);

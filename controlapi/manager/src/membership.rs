@@ -88,7 +88,7 @@ impl Membership {
     }
 
     fn description(&self, member: &Member) -> NodeDescription {
-        let view = self.store.view();
+        let view = self.store.partial_view();
         let mut description = describe(&member.tls.current().credentials, &view);
         let stored = view.get::<Node>(Id::new(&self.cluster.node()));
         let local = member.advertised().local();
@@ -104,7 +104,7 @@ impl Membership {
 
     /// Makes the engines' nodes follow the claims of the managers.
     async fn pair_engines(&self) -> Result<(), Refusal> {
-        let engines = pairs::corrections(&self.store.view()).len();
+        let engines = pairs::corrections(&self.store.partial_view()).len();
         for _ in 0..engines {
             let correct = |tx: &mut WriteTx<'_, Orchestration>| -> Result<_, Refusal> {
                 let Some(engine) = pairs::corrections(tx).into_iter().next() else {
@@ -127,7 +127,7 @@ impl Membership {
     async fn remove_engine(&self, id: &str) {
         let is_new = self
             .store
-            .view()
+            .partial_view()
             .get::<Node>(Id::new(id))
             .is_some_and(|node| node.certificate.is_some());
         if is_new
@@ -158,7 +158,12 @@ impl Membership {
         description: NodeDescription,
     ) -> Result<(), Refusal> {
         let member = self.member()?;
-        if self.store.view().get::<Node>(Id::new(node)).is_none() {
+        if self
+            .store
+            .partial_view()
+            .get::<Node>(Id::new(node))
+            .is_none()
+        {
             return Err(NodeRefusal::NoSuchNode.into());
         }
         let (id, full) = (member_id(node), full_address(node, address));
@@ -199,7 +204,7 @@ impl Membership {
             change(&mut new);
             (new != **node).then_some(new)
         };
-        let view = self.store.view();
+        let view = self.store.partial_view();
         if view.get::<Node>(Id::new(id)).and_then(changed).is_none() {
             return Ok(());
         }

@@ -190,7 +190,8 @@ impl Tls {
         let mut changes = store.follow(Watch::table::<Cluster>()).skipping_ahead();
         loop {
             let now = store.now();
-            let updated = cluster_object(&store.view()).map(|cluster| self.update(cluster, now));
+            let updated =
+                cluster_object(&store.partial_view()).map(|cluster| self.update(cluster, now));
             let due = async {
                 if let Ok(Err(error)) = updated {
                     tracing::warn!("cannot renew the server's certificate, retrying: {error}");
@@ -211,7 +212,7 @@ impl Tls {
 
 /// Issues a certificate for this server, as the manager `node` of a cluster.
 pub fn issue_own(store: &Store<Orchestration>, node: &str) -> Result<Credentials, TlsError> {
-    let view = store.view();
+    let view = store.partial_view();
     let cluster = cluster_object(&view).map_err(|refusal| TlsError::Root(refusal.to_string()))?;
     let issuer = Issuer::of(cluster).map_err(|problem| TlsError::Root(problem.to_owned()))?;
     let root = cluster.root_ca.as_ref();

@@ -186,7 +186,7 @@ impl Roles {
         if !roles.any(|role| allowed.split(' ').any(|allowed| allowed == role)) {
             return Err(NodeRefusal::Role(RoleProblem::Role { allowed }).into());
         }
-        let (view, node) = (self.store.view(), &peer.identity.node);
+        let (view, node) = (self.store.partial_view(), &peer.identity.node);
         let cluster = &cluster_object(&view)?.id;
         if peer.identity.cluster != *cluster {
             let cluster = cluster.clone();

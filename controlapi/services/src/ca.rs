@@ -39,7 +39,7 @@ impl<P: Proposer<Changes<Orchestration>>> CaService<P> {
     }
 
     fn cluster(&self) -> Result<Arc<Cluster>, Refusal> {
-        cluster_object(&self.store.view()).cloned()
+        cluster_object(&self.store.partial_view()).cloned()
     }
 }
 

@@ -64,7 +64,7 @@ impl Lock for LockService {
                 }
             }
         }
-        let view = self.store.view();
+        let view = self.store.partial_view();
         if !only_here && cluster_object(&view).is_ok_and(|cluster| unseen_key(cluster).is_some()) {
             warnings.push(UNSEEN_KEY_WARNING.to_owned());
         }

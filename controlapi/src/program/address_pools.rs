@@ -42,7 +42,7 @@ impl AddressPools {
 
     /// Stores the pools, before the control loops give a network its subnet.
     pub(super) fn store(&self, store: &Store<Orchestration>) -> Result<(), RunError> {
-        let view = store.view();
+        let view = store.partial_view();
         let Ok(cluster) = cluster_object(&view) else {
             return Ok(());
         };

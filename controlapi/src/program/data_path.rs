@@ -35,7 +35,7 @@ impl DataPath {
     ///
     /// A manager that `joins` only warns of another port. It may have a vote by now, so its exit could cost the cluster its quorum.
     pub(super) fn store(&self, store: &Store<Orchestration>, joins: bool) -> Result<(), RunError> {
-        let view = store.view();
+        let view = store.partial_view();
         let (Some(port), Ok(cluster)) = (self.port, cluster_object(&view)) else {
             return Ok(());
         };

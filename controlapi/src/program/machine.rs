@@ -46,7 +46,7 @@ pub(super) fn serve<'a>(
     let member = manager.cluster().member();
     let docker = docker.map(|file| file.path().display().to_string());
     if let (Some(_), Some(member)) = (&settings.engine, member) {
-        let view = store.view();
+        let view = store.partial_view();
         let stored = view.get::<Node>(Id::new(&manager.cluster().node()));
         manager.claim(|claim| {
             *claim = Claim::at_start(&member.advertised(), stored.map(|node| &**node));

@@ -153,7 +153,7 @@ pub(super) fn member(
     let store = Store::with_options(Arc::clone(&member), store_options)
         .map_err(|error| identity::start_error(vault, error, failed))?;
     // Before the first connection, because managers that were removed may come back together and take over.
-    if let Ok(cluster) = cluster_object(&store.view()) {
+    if let Ok(cluster) = cluster_object(&store.partial_view()) {
         identity::check(
             vault,
             &tls.current().credentials,
@@ -227,7 +227,7 @@ pub(super) fn stored_nodes(vault: &Arc<Vault>) -> Result<Vec<String>, RunError> 
         return Ok(Vec::new());
     }
     let store = journal(vault, StoreOptions::default())?.store;
-    let view = store.view();
+    let view = store.partial_view();
     store.close();
     Ok(view
         .find(Query::<Node>::all())

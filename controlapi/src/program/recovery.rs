@@ -177,7 +177,7 @@ fn listen(
 /// Removes the nodes of all other managers, so that this one rejects them if they come back. Returns them. Promotes this manager
 /// if it was demoted, and gives the engines time to find it.
 fn remove_other_managers(store: &Store<Orchestration>, own: &str) -> Result<Vec<Node>, RunError> {
-    let view = store.view();
+    let view = store.partial_view();
     // A demoted manager could be promoted again, and its log may differ from this one.
     let nodes = view.find(Query::<Node>::all());
     let others = nodes.filter(|node| {

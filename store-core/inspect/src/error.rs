@@ -214,9 +214,7 @@ impl From<PageError> for HttpError {
     fn from(error: PageError) -> Self {
         let (status, code) = match error {
             PageError::NoState => (StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE),
-            PageError::Limited | PageError::IndexOrder { .. } => {
-                (StatusCode::INTERNAL_SERVER_ERROR, FAILED)
-            }
+            PageError::IndexOrder { .. } => (StatusCode::INTERNAL_SERVER_ERROR, FAILED),
             _ => (StatusCode::BAD_REQUEST, BAD_REQUEST),
         };
         Self::coded(status, code, error)

@@ -242,10 +242,8 @@ async fn a_stream_ends_without_a_reader_after_a_mistake_and_at_the_signal() {
         assert_eq!(store.stats().watches, watches);
     }
     let no_json = feed.clone().map(|_| BTreeMap::from([((), 0)]));
-    for (feed, query) in [(&no_json, shown()), (&feed, shown().limit(1))] {
-        client.connect(feed, query);
-        assert_eq!(client.read().await, "reset error");
-    }
+    client.connect(&no_json, shown());
+    assert_eq!(client.read().await, "reset error");
     client.connect(&feed, shown());
     assert!(client.read().await.ends_with("heartbeat"));
     assert_eq!(client.read().await, "");

@@ -92,7 +92,7 @@ pub struct Reconciler<S: Schema, O> {
 }
 
 impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
-    /// Returns a reconciler for all objects that match a query. Like a watch, it ignores the query's limit.
+    /// Returns a reconciler for all objects that match a query.
     pub fn new(store: &Store<S>, query: Query<O>) -> Self {
         Self {
             store: store.clone(),

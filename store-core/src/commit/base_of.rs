@@ -7,7 +7,6 @@ use crate::commit::write::WriteTx;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::extended::Schemas;
-use crate::view::read::Read as _;
 use crate::view::snapshot::{Root, Snapshot};
 
 /// This schema is `S`, or `S` [extends](crate::schema!#extending-a-schema) it, directly or through other schemas.
@@ -90,7 +89,7 @@ pub trait Extends<S: Schema, B: Schema> {
     /// Implements [`BaseOf::view`].
     #[must_use]
     fn view(view: Snapshot<S>) -> Snapshot<B> {
-        let (position, tables) = (view.log_position(), view.tables().0.to_base());
+        let (position, tables) = (view.log_position(), view.tables_so_far().to_base());
         Snapshot::new(Arc::new(Root { position, tables })).with_state(view.has_state())
     }
 

@@ -2,6 +2,7 @@
 
 use crate::commit::write::{Size, WriteTx};
 use crate::object::error::DeleteError;
+use crate::object::limited::Limited;
 use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
@@ -50,15 +51,15 @@ impl<S: Schema> WriteTx<'_, S> {
     /// # Complexity
     /// Each call begins at the start of the query, and also reads the objects that a filter refuses. If those are many, use
     /// [`Store::delete_where`](crate::Store::delete_where), which reads them once and lets other writers in meanwhile.
-    #[expect(
-        clippy::needless_pass_by_value,
-        reason = "a query is made for one call"
-    )]
-    pub fn delete_portion<O: Kind<S>>(&mut self, query: Query<O>) -> Result<Deleted, DeleteError> {
+    pub fn delete_portion<O: Kind<S>>(
+        &mut self,
+        query: impl Into<Limited<O>>,
+    ) -> Result<Deleted, DeleteError> {
+        let Limited { query, limit } = query.into();
         let cursor = Cursor::new(self.tables().0.get::<O>(), &query);
         let start = Place::default();
         let Portion { count, rest } =
-            self.step(|tx| tx.delete_after::<O>(&cursor, &start, query.limit, usize::MAX))?;
+            self.step(|tx| tx.delete_after::<O>(&cursor, &start, limit, usize::MAX))?;
         let more = rest.is_some();
         Ok(Deleted { count, more })
     }

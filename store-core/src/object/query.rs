@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use crate::object::candidate::Catalog;
 use crate::object::condition::{Condition, Filter};
 use crate::object::key_range::KeyRange;
+use crate::object::limited::Limited;
 use crate::object::plan::{Operator, Plan};
 
 /// Selects objects of kind `O`, and their order. Each [`Index`](crate::Index) makes queries, and reads and watches take them.
@@ -33,6 +34,9 @@ use crate::object::plan::{Operator, Plan};
 /// Objects come in the order of the index, and in an [*and*](Query::and) in that of its first operand. An *or* returns the objects of its
 /// first operand, then the remaining ones of the second, and so on. It returns each object once.
 ///
+/// [`rev`](Query::rev) and [`limit`](Query::limit) apply to the whole result, so they come last. A query with a limit has
+/// [another type](Limited), which cannot be an operand. Combining panics if a later operand is reversed.
+///
 /// # Complexity
 /// An *or* of n ranges takes O(n log n) to start, and reads each index entry once, even if several ranges contain it. As a later
 /// operand of an [*and*](Query::and), the *or* is checked on each object instead, in O(log n). So it is in a watch. Operands such as
@@ -48,10 +52,12 @@ pub struct Query<O> {
     /// The nesting depth of the plan.
     depth: usize,
     pub(crate) reverse: bool,
-    pub(crate) limit: usize,
     /// Keeps the result of [`Query::condition`], if the plan has operands. Without the box, no constant could refer to a query.
     prepared: Option<Box<OnceLock<Arc<Condition>>>>,
 }
+
+const REVERSED_OPERAND: &str = "a later operand of a query is reversed, but a result has the order of its first operand; put the operand \
+    with the order first, and call `rev` on the whole query, as in `BY_TIME.all().and(BY_TENANT.eq(tenant)).rev()`";
 
 type Predicate<O> = Arc<dyn Fn(&O) -> bool + Send + Sync>;
 
@@ -68,10 +74,10 @@ impl<O> Query<O> {
         Self::of(Plan::Or(VecDeque::new()))
     }
 
-    /// Finds the objects that match any of these queries. Ignores their orders and limits.
+    /// Finds the objects that match any of these queries.
     ///
     /// # Panics
-    /// If the query is nested too deep, see [`Query`].
+    /// If one of them is reversed, or the query is nested too deep; see [`Query`].
     #[must_use]
     pub fn any_of(queries: impl IntoIterator<Item = Self>) -> Self {
         queries.into_iter().fold(Self::none(), Self::or)
@@ -79,7 +85,7 @@ impl<O> Query<O> {
 
     /// Finds the objects that match both queries.
     ///
-    /// They come in the order of the first operand that has a range in an index. The order and limit of `other` are ignored.
+    /// They come in the order of the first operand that has a range in an index.
     ///
     /// # Complexity
     /// **An *and* costs what its most selective operand costs, in any order.** That is the operand with the fewest index entries, say m.
@@ -105,19 +111,21 @@ impl<O> Query<O> {
     /// A [filter](Query::filter) sees only objects that match the operands before it.
     ///
     /// # Panics
-    /// If the query is nested too deep, see [`Query`].
+    /// If `other` is reversed, or the query is nested too deep; see [`Query`].
     #[must_use]
+    #[track_caller]
     pub fn and(self, other: Self) -> Self {
         self.joined_with(Operator::And, other)
     }
 
     /// Finds the objects that match at least one of the two queries.
     ///
-    /// The order and limit of this query apply to the whole result, and those of `other` are ignored.
+    /// If this query is reversed, so is the whole result.
     ///
     /// # Panics
-    /// If the query is nested too deep, see [`Query`].
+    /// If `other` is reversed, or the query is nested too deep; see [`Query`].
     #[must_use]
+    #[track_caller]
     pub fn or(self, other: Self) -> Self {
         self.joined_with(Operator::Or, other)
     }
@@ -134,6 +142,8 @@ impl<O> Query<O> {
         self.and(Self {
             plan: Plan::Not(Box::new(other.plan)),
             depth: other.depth + 1,
+            // Its objects are not in the result, so their order means nothing.
+            reverse: false,
             ..other
         })
     }
@@ -158,29 +168,19 @@ impl<O> Query<O> {
         }
     }
 
-    /// Removes the [limit](Query::limit).
+    /// Returns at most `limit` objects. Call it last.
     #[must_use]
-    pub fn unlimited(self) -> Self {
-        Self {
-            limit: usize::MAX,
-            ..self
-        }
-    }
-
-    /// Returns at most `limit` objects.
-    #[must_use]
-    pub fn limit(self, limit: usize) -> Self {
-        Self {
-            limit: self.limit.min(limit),
-            ..self
-        }
+    pub const fn limit(self, limit: usize) -> Limited<O> {
+        Limited { query: self, limit }
     }
 
     pub(crate) fn range(index: &'static str, range: KeyRange) -> Self {
         Self::of(Plan::Range { index, range })
     }
 
+    #[track_caller]
     fn joined_with(mut self, operator: Operator, mut other: Self) -> Self {
+        assert!(!other.reverse, "{REVERSED_OPERAND}");
         self.depth = (self.plan).join(operator, other.plan, [self.depth, other.depth]);
         self.predicates.append(&mut other.predicates);
         self.prepared.get_or_insert_default().take();
@@ -193,7 +193,6 @@ impl<O> Query<O> {
             predicates: Vec::new(),
             depth: 0,
             reverse: false,
-            limit: usize::MAX,
             prepared: None,
         }
     }
@@ -240,17 +239,9 @@ impl<O> Clone for Query<O> {
 
 impl<O> fmt::Debug for Query<O> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            plan,
-            reverse,
-            limit,
-            ..
-        } = self;
-        let mut out = f.debug_struct("Query");
-        out.field("plan", plan).field("reverse", reverse);
-        if *limit < usize::MAX {
-            out.field("limit", limit);
-        }
-        out.finish()
+        f.debug_struct("Query")
+            .field("plan", &self.plan)
+            .field("reverse", &self.reverse)
+            .finish()
     }
 }

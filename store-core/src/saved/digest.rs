@@ -119,7 +119,7 @@ impl<S: Schema> Snapshot<S> {
     }
 
     fn table_sums(&self) -> impl Iterator<Item = u128> {
-        let tables = self.tables().0;
+        let tables = self.tables_so_far();
         let digests = S::kinds().iter().enumerate();
         digests.map(|(ordinal, kind)| {
             tables.digest(ordinal, || {

@@ -15,6 +15,7 @@ use crate::commit::write::WriteTx;
 use crate::engine::{Table, TableDef};
 use crate::object::Object;
 use crate::object::error::{DeleteError, TransactionError};
+use crate::object::limited::Limited;
 use crate::object::query::Query;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
@@ -51,9 +52,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Blocks until the log has committed the last portion.
     pub fn delete_where<O: Kind<S>>(
         &self,
-        query: Query<O>,
+        query: impl Into<Limited<O>>,
     ) -> Result<Deleted, BatchError<DeleteError>> {
-        let mut deletion = Deletion::new(self.view().tables().0.get::<O>(), query);
+        let mut deletion = Deletion::new(self.partial_view().tables().0.get::<O>(), query.into());
         loop {
             let outcome = self.update(|tx| deletion.portion(tx));
             if let Some(deleted) = deletion.advance(outcome)? {
@@ -71,9 +72,9 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Dropping the future ends the deletion after the current portion.
     pub async fn delete_where_async<O: Kind<S>>(
         &self,
-        query: Query<O>,
+        query: impl Into<Limited<O>>,
     ) -> Result<Deleted, BatchError<DeleteError>> {
-        let mut deletion = Deletion::new(self.view().tables().0.get::<O>(), query);
+        let mut deletion = Deletion::new(self.partial_view().tables().0.get::<O>(), query.into());
         loop {
             let outcome = self.update_async(|tx| deletion.portion(tx)).await;
             if let Some(deleted) = deletion.advance(outcome)? {
@@ -98,6 +99,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 /// A deletion in progress. Only committed portions move it on, so a transaction can be retried.
 struct Deletion<O: Object> {
     query: Query<O>,
+    limit: usize,
     /// Prepared once and outside of the writer lock, because a query may have many operands.
     cursor: Cursor,
     /// The indexes that the cursor refers to by their positions.
@@ -126,12 +128,13 @@ struct Pass {
 type Done = (Portion, Version);
 
 impl<O: Object> Deletion<O> {
-    fn new(table: &Table<O>, query: Query<O>) -> Self {
+    fn new(table: &Table<O>, Limited { query, limit }: Limited<O>) -> Self {
         Self {
             cursor: Cursor::new(table, &query),
             def: table.def().clone(),
             single_keys: single_keys(table),
             query,
+            limit,
             place: Place::default(),
             committed: BatchReport::default(),
             pass: Pass::default(),
@@ -150,14 +153,14 @@ impl<O: Object> Deletion<O> {
             // An index was added or dropped.
             *self = Self {
                 committed: self.committed,
-                ..Self::new(table, self.query.clone())
+                ..Self::new(table, self.query.clone().limit(self.limit))
             };
         } else if single_keys(table) != self.single_keys {
             self.cursor = Cursor::new(table, &self.query);
             self.single_keys = single_keys(table);
         }
         self.bytes_max = tx.limits().bytes;
-        let limit = self.query.limit - self.committed.steps;
+        let limit = self.limit - self.committed.steps;
         let portion = tx.delete_after::<O>(&self.cursor, &self.place, limit, STEPS_MAX)?;
         Ok((portion, tx.version()))
     }
@@ -193,7 +196,7 @@ impl<O: Object> Deletion<O> {
             return Ok(None);
         }
         let count = committed.steps;
-        let more = pass.is_interleaved && pass.count > 0 && count < self.query.limit;
+        let more = pass.is_interleaved && pass.count > 0 && count < self.limit;
         if !more || pass.count > self.previous_count / 2 {
             return Ok(Some(Deleted { count, more }));
         }

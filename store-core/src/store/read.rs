@@ -9,6 +9,7 @@ use proposer::{AbortReason, Confirmation, Proposer, Version};
 
 use crate::commit::pipeline::Role;
 use crate::commit::store_state::StoreState;
+use crate::object::error::NO_STATE;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
@@ -20,7 +21,8 @@ use crate::wait::wait_for::{Versions, WaitFor};
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Returns the committed state. In a cluster, it may be a moment behind other members; [`Store::view_latest`] is not.
     ///
-    /// A replica that has not received a state yet returns empty or incomplete tables. Check [`Snapshot::has_state`] before you serve them.
+    /// A new member of a cluster [has no state](Snapshot::has_state) yet, and queries on its snapshot panic. So use [`Store::try_view`] in code
+    /// that such a member runs, such as the handler of a request.
     ///
     /// # Complexity
     /// O(1). Never waits for writers or other readers. A thread that has dropped its snapshots costs the writers nothing.
@@ -29,6 +31,21 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         // Ask first: the state may arrive between the two steps.
         let has_state = self.has_state();
         self.inner.shared.snapshot().with_state(has_state)
+    }
+
+    /// Like [`Store::view`], but fails on a member that [has no state](Snapshot::has_state) yet.
+    ///
+    /// # Errors
+    /// On such a member. The client can retry, here or on another member.
+    pub fn try_view(&self) -> Result<Snapshot<S>, NoState> {
+        self.has_state().then(|| self.partial_view()).ok_or(NoState)
+    }
+
+    /// For the cluster manager: returns what this member has received so far, even if that is no state yet. A missing object proves nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn partial_view(&self) -> Snapshot<S> {
+        self.inner.shared.snapshot()
     }
 
     /// Returns a snapshot with everything that any member had committed before this call: a linearizable read. Await the handle, or call
@@ -96,6 +113,12 @@ pub struct LatestView<S: Schema> {
     ticket: Arc<Ticket>,
     is_read_replica: bool,
 }
+
+/// This member [has no state](Snapshot::has_state) yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{NO_STATE}")]
+#[non_exhaustive]
+pub struct NoState;
 
 /// The store could not confirm that it has the newest state.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

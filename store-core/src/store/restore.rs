@@ -119,7 +119,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         let key = key.or_else(|| self.proposer().key());
         let usage = self.shared().pipeline().usage();
         let intake = usage.and_then(Intake::<S>::new).map(Mutex::new);
-        let view = self.view();
+        let view = self.partial_view();
         let current = view.tables().0;
         let keep = |object, record: Option<&Record<'_>>| {
             record.inspect(|record| inspect(&object, record));
@@ -206,7 +206,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         let Some(cluster) = self.cluster() else {
             return Ok(());
         };
-        let mut changes = Changes::from(self.view().tables().0.difference_to(tables));
+        let mut changes = Changes::from(self.view().tables_so_far().difference_to(tables));
         if changes.is_empty() {
             return Ok(());
         }

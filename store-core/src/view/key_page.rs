@@ -49,7 +49,7 @@ impl<O: Object> Table<O> {
         size: usize,
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
-        let tokens = Tokens::of(&query, Order::PrimaryKey)?;
+        let tokens = Tokens::of(&query, Order::PrimaryKey);
         let plan = ScanPlan::of(self, &query);
         let mut ranges = plan.scans().iter().filter(|scan| !scan.range.exact);
         if let Some(index) = ranges.find_map(|scan| scan.index) {
@@ -88,7 +88,7 @@ impl<O: Object> Table<O> {
         size: usize,
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
-        let tokens = Tokens::of(&query, Order::Index)?;
+        let tokens = Tokens::of(&query, Order::Index);
         let (objects, next, work) = self.page_at(&query, size.max(1), &tokens.read(token)?)?;
         let next = next.map(|start| tokens.write(&start));
         Ok(KeyPage {

@@ -46,18 +46,13 @@ pub(super) struct Tokens {
 }
 
 impl Tokens {
-    /// # Errors
-    /// If the query has a limit. Other objects are within the limit after each write, and a client could forge a count.
-    pub(super) fn of<O: Object>(query: &Query<O>, order: Order) -> Result<Self, PageError> {
-        if query.limit != usize::MAX {
-            return Err(PageError::Limited);
-        }
+    pub(super) fn of<O: Object>(query: &Query<O>, order: Order) -> Self {
         let mut hasher = Hasher::new();
         hasher.update(&[order as u8, query.reverse.into()]);
         add_bytes(&mut hasher, O::TABLE.as_bytes());
         add_plan(&mut hasher, &query.plan);
         let fingerprint = hasher.finalize().to_be_bytes();
-        Ok(Self { fingerprint })
+        Self { fingerprint }
     }
 
     pub(super) fn write(&self, PageStart { place, order }: &PageStart) -> String {

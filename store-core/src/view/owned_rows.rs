@@ -6,7 +6,7 @@ use std::iter::FusedIterator;
 use std::sync::Arc;
 
 use crate::engine::{BATCH, read_ahead};
-use crate::object::query::Query;
+use crate::object::limited::Limited;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::view::read::Read as _;
@@ -47,15 +47,12 @@ impl<S: Schema> Snapshot<S> {
     /// # Panics
     /// If the query uses an index that the table does not have.
     #[must_use]
-    #[expect(
-        clippy::needless_pass_by_value,
-        reason = "a query is made for one call"
-    )]
-    pub fn find_owned<O: Kind<S>>(&self, query: Query<O>) -> OwnedRows<O, S> {
-        let plan = ScanPlan::of(self.tables().0.get::<O>(), &query);
+    pub fn find_owned<O: Kind<S>>(&self, query: impl Into<Limited<O>>) -> OwnedRows<O, S> {
+        let wanted = query.into();
+        let plan = ScanPlan::of(self.tables().0.get::<O>(), &wanted.query);
         OwnedRows {
             view: self.clone(),
-            reader: Box::new(Reader::new(plan, &query)),
+            reader: Box::new(Reader::new(plan, &wanted)),
             mark: None,
             portion: VecDeque::new(),
         }

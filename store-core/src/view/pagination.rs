@@ -64,11 +64,6 @@ pub enum PageError {
     /// This member [has no state](crate::Snapshot::has_state). The client can retry, here or on another member.
     #[error("{NO_STATE}")]
     NoState,
-    /// The query has a [limit](crate::Query::limit). This is a mistake of the program, not of its client.
-    #[error(
-        "a query with a limit cannot be read in pages; remove the limit, and stop asking for pages instead"
-    )]
-    Limited,
     /// The query scans several keys of an index, so a write can move an object to another page. This is a mistake of the program, not of
     /// its client.
     #[error(

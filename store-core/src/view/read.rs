@@ -7,6 +7,7 @@ use crate::engine::TableMemory;
 use crate::object::compound::FirstPart;
 use crate::object::index::Index;
 use crate::object::key::{Key, PrefixKey};
+use crate::object::limited::Limited;
 use crate::object::query::Query;
 use crate::object::reference::ReferenceError;
 use crate::schema::kind::Kind;
@@ -18,6 +19,9 @@ use crate::view::pagination::PageError;
 use crate::view::rows::Rows;
 
 /// Read operations that snapshots and transactions have in common.
+///
+/// # Panics
+/// On a snapshot [without a state](crate::Snapshot::has_state), the pages return an error, and all other methods panic.
 pub trait Read: sealed::Sealed {
     /// The schema of the store.
     type Schema: Schema;
@@ -38,7 +42,7 @@ pub trait Read: sealed::Sealed {
     /// # Panics
     /// If the query uses an index that [`Object::indexes`](crate::Object::indexes) does not list.
     #[inline]
-    fn find<O: Kind<Self::Schema>>(&self, query: Query<O>) -> Rows<'_, O> {
+    fn find<O: Kind<Self::Schema>>(&self, query: impl Into<Limited<O>>) -> Rows<'_, O> {
         self.tables().0.get::<O>().find(query)
     }
 
@@ -66,8 +70,8 @@ pub trait Read: sealed::Sealed {
     /// ```
     ///
     /// # Errors
-    /// If the token is damaged or comes from another query; only the closures of filters are not compared. Also if the query has a limit,
-    /// or scans several keys of an index. For such a range, use [`Read::page_by_index`].
+    /// If the token is damaged or comes from another query; only the closures of filters are not compared. Also if the query
+    /// scans several keys of an index. For such a range, use [`Read::page_by_index`].
     ///
     /// A token of another release of your program works, unless that release [may order the objects differently](PageError::OtherRelease).
     /// A member that [has no state](crate::Snapshot::has_state) returns no page.
@@ -96,7 +100,7 @@ pub trait Read: sealed::Sealed {
     /// The bounds of a range belong to the query. So a moving bound, as in `range(now..)`, must stay the same for all pages.
     ///
     /// # Errors
-    /// If the token is damaged or comes from another query or [order](PageError::OtherRelease), the query has a limit, or this
+    /// If the token is damaged or comes from another query or [order](PageError::OtherRelease), or this
     /// member has no state.
     ///
     /// # Panics
@@ -145,7 +149,7 @@ pub trait Read: sealed::Sealed {
     ///
     /// # Complexity
     /// O(log n) for one key of an index, and for most ranges; see [`Table::count`](crate::Table::count).
-    fn count<O: Kind<Self::Schema>>(&self, query: Query<O>) -> usize {
+    fn count<O: Kind<Self::Schema>>(&self, query: impl Into<Limited<O>>) -> usize {
         self.tables().0.get::<O>().count(query)
     }
 

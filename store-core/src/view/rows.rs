@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::engine::{BATCH, Run, Table, TableView};
 use crate::object::Object;
-use crate::object::query::Query;
+use crate::object::limited::Limited;
 use crate::view::repeats::Repeats;
 use crate::view::scan_plan::ScanPlan;
 use crate::view::walk::{Pass, Piece, Walk};
@@ -20,13 +20,14 @@ impl<O: Object> Table<O> {
     /// # Panics
     /// If the query uses an index that the table does not have.
     #[must_use]
+    #[inline]
+    pub fn find(&self, query: impl Into<Limited<O>>) -> Rows<'_, O> {
+        self.find_rows(&query.into())
+    }
+
     #[inline(never)]
-    #[expect(
-        clippy::needless_pass_by_value,
-        reason = "a query is made for one call"
-    )]
-    pub fn find(&self, query: Query<O>) -> Rows<'_, O> {
-        Rows::new(self, Reader::new(ScanPlan::of(self, &query), &query))
+    fn find_rows(&self, wanted: &Limited<O>) -> Rows<'_, O> {
+        Rows::new(self, Reader::new(ScanPlan::of(self, &wanted.query), wanted))
     }
 
     /// Returns the number of objects that match a query.
@@ -38,16 +39,17 @@ impl<O: Object> Table<O> {
     /// O(log n) for all objects, for a range of primary keys, and for one key of an index. In an index in which no object has several keys, the
     /// same holds for a range, a prefix, two bounds, and each key of a list. Other queries cost what [`Table::find`] costs.
     #[must_use]
+    #[inline]
+    pub fn count(&self, query: impl Into<Limited<O>>) -> usize {
+        self.count_rows(&query.into())
+    }
+
     #[inline(never)]
-    #[expect(
-        clippy::needless_pass_by_value,
-        reason = "a query is made for one call"
-    )]
-    pub fn count(&self, query: Query<O>) -> usize {
-        let plan = ScanPlan::of(self, &query);
+    fn count_rows(&self, wanted: &Limited<O>) -> usize {
+        let plan = ScanPlan::of(self, &wanted.query);
         match plan.count(&self.view()) {
-            Some(count) => count.min(query.limit),
-            None => Rows::new(self, Reader::new(plan, &query)).count(),
+            Some(count) => count.min(wanted.limit),
+            None => Rows::new(self, Reader::new(plan, wanted)).count(),
         }
     }
 }
@@ -140,7 +142,7 @@ enum Fetched<'a> {
 
 impl Reader {
     #[inline]
-    pub(super) fn new<O>(plan: ScanPlan, query: &Query<O>) -> Self {
+    pub(super) fn new<O>(plan: ScanPlan, Limited { query, limit }: &Limited<O>) -> Self {
         let repeats = if query.reverse {
             Repeats::Computed
         } else {
@@ -150,7 +152,7 @@ impl Reader {
             plan,
             pass: Pass::new(query.reverse, repeats),
             ended: 0,
-            remaining: query.limit,
+            remaining: *limit,
             batch_size: 16,
         }
     }

@@ -61,11 +61,17 @@ impl<S: Schema> Snapshot<S> {
     /// Whether this is a state of the store, although perhaps an old one.
     ///
     /// A store has a state once it has led, or has received a transaction or a saved state. A member of a cluster also needs everything
-    /// that was committed before it was added. Until then, the tables are empty or incomplete, so fail readiness checks and requests. Once
-    /// a store has a state, it keeps one.
+    /// that was committed before it was added. Once a store has a state, it keeps one.
+    ///
+    /// Until then, its tables are empty or incomplete, so queries panic. [`Store::try_view`](crate::Store::try_view) returns an error instead.
     #[must_use]
     pub const fn has_state(&self) -> bool {
         self.has_state
+    }
+
+    /// Returns the tables, even without a state.
+    pub(crate) fn tables_so_far(&self) -> &Tables<S> {
+        &self.root.tables
     }
 
     pub(crate) fn log_position(&self) -> LogPosition {
@@ -132,33 +138,35 @@ impl<S: Schema> Snapshot<S> {
             None => (0, PageStart::default()),
         };
         // An empty page would have no last object to continue from.
-        let (size, left) = (size.max(1), query.limit.saturating_sub(before));
+        let size = size.max(1);
         let table = self.root.tables.get::<O>();
-        let (objects, next, _) = table.page_at(&query, size.min(left), &start)?;
-        let next = next
-            .filter(|_| size < left)
-            .map(|PageStart { place, order }| PageToken {
-                epoch: self.epoch(),
-                version: self.version(),
-                objects_before: before + size,
-                scan: place.scan,
-                key: place.key.unwrap_or_default(),
-                order,
-            });
+        let (objects, next, _) = table.page_at(&query, size, &start)?;
+        let next = next.map(|PageStart { place, order }| PageToken {
+            epoch: self.epoch(),
+            version: self.version(),
+            objects_before: before + size,
+            scan: place.scan,
+            key: place.key.unwrap_or_default(),
+            order,
+        });
         Ok(Page { objects, next })
     }
 
     /// Calls `visit` with every object: table by table in schema order, by primary key within a table.
+    ///
+    /// # Panics
+    /// Without [a state](Snapshot::has_state).
     pub fn for_each(&self, mut visit: impl FnMut(S::Any)) {
         for kind in S::kinds() {
-            (kind.scan)(&self.root.tables, Share::ALL, &mut visit);
+            (kind.scan)(self.tables().0, Share::ALL, &mut visit);
         }
     }
 
-    /// Returns the name and the number of objects of each table, in schema order.
+    /// Returns the name and the number of objects of each table, in schema order. Without [a state](Snapshot::has_state), it returns no table.
     pub fn table_sizes(&self) -> impl Iterator<Item = (&'static str, usize)> {
         S::kinds()
             .iter()
+            .filter(|_| self.has_state)
             .map(|kind| (kind.table(), (kind.len)(&self.root.tables)))
     }
 
@@ -177,7 +185,10 @@ impl<S: Schema> Snapshot<S> {
         }
         assert_eq!(
             self.root.tables.objects(),
-            self.table_sizes().map(|(_, len)| len).sum(),
+            S::kinds()
+                .iter()
+                .map(|kind| (kind.len)(&self.root.tables))
+                .sum(),
             "the number of objects is the sum of all tables"
         );
     }
@@ -186,9 +197,21 @@ impl<S: Schema> Snapshot<S> {
 impl<S: Schema> Read for Snapshot<S> {
     type Schema = S;
 
+    #[inline]
     fn tables(&self) -> StateView<'_, S> {
+        if !self.has_state {
+            refuse_query();
+        }
         StateView(&self.root.tables)
     }
+}
+
+#[cold]
+fn refuse_query() -> ! {
+    panic!(
+        "a query cannot be answered, because this member has no state yet; call `try_view` instead of `view`, or first wait with \
+         `wait_for(Version::ZERO)`"
+    )
 }
 
 impl<S: Schema> Sealed for Snapshot<S> {

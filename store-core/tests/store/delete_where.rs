@@ -57,7 +57,7 @@ const fn pair(deleted: Deleted) -> (usize, bool) {
 #[test]
 fn a_transaction_deletes_one_portion_in_the_order_of_the_query() {
     let store = with_small_portions(9);
-    let delete = |query: Query<Job>| {
+    let delete = |query: store_core::Limited<Job>| {
         pair(
             store
                 .update(|tx| tx.delete_portion(query.clone()))
@@ -65,7 +65,7 @@ fn a_transaction_deletes_one_portion_in_the_order_of_the_query() {
                 .value,
         )
     };
-    assert_eq!(delete(BY_PRIORITY.all().rev()), (3, true));
+    assert_eq!(delete(BY_PRIORITY.all().rev().into()), (3, true));
     assert_eq!(delete(BY_PRIORITY.all().limit(1)), (1, false));
     assert_eq!(
         ids(store.view().find(Query::all())),
@@ -76,8 +76,8 @@ fn a_transaction_deletes_one_portion_in_the_order_of_the_query() {
         Ok::<_, WriteError>([few, tx.delete_portion(Query::<Job>::all())?].map(pair))
     });
     assert_eq!(twice.unwrap().value, [(2, false), (1, true)]);
-    assert_eq!(delete(Query::all()), (2, false));
-    assert_eq!(delete(Query::all()), (0, false));
+    assert_eq!(delete(Query::all().into()), (2, false));
+    assert_eq!(delete(Query::all().into()), (0, false));
 }
 
 /// The loop ran for ever with the writer lock, because each further call deleted nothing and reported more.

@@ -212,7 +212,6 @@ fn a_query_whose_pages_could_miss_an_object_is_refused() {
     assert_eq!(error(BY_PRIORITY.all()), PageError::IndexOrder { index });
     let either = BY_TAG.eq("red").or(BY_PRIORITY.range(&1..));
     assert_eq!(error(either), PageError::IndexOrder { index });
-    assert_eq!(error(Query::all().limit(5)), PageError::Limited);
 }
 
 /// Clients keep tokens over an upgrade, so the text is fixed.

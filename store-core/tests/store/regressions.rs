@@ -358,27 +358,6 @@ fn a_nested_transaction_is_rejected_even_through_another_store() {
     );
 }
 
-/// Paging through a query with a limit continued beyond the limit.
-#[test]
-#[expect(deprecated, reason = "it tests `Snapshot::page`")]
-fn a_limit_applies_to_all_pages_together() {
-    let store = store();
-    create(&store, ["a", "b", "c", "d", "e", "f", "g"].map(job));
-    let view = store.view();
-    let (mut token, mut all) = (None, Vec::new());
-    loop {
-        let page = view
-            .page(Query::<Job>::all().limit(4), 3, token.as_ref())
-            .unwrap();
-        all.extend(page.objects.iter().map(|job| job.id.clone()));
-        token = page.next;
-        if token.is_none() {
-            break;
-        }
-    }
-    assert_eq!(all, ["a", "b", "c", "d"]);
-}
-
 /// A page of size 0 claimed to be the last one.
 #[test]
 #[expect(deprecated, reason = "it tests `Snapshot::page`")]

@@ -78,7 +78,13 @@ fn selectors_combine() {
         ids(&store, task::BY_DESIRED_STATE.any_of(&states)),
         ["id3", "id1", "id2"]
     );
-    assert_eq!(ids(&store, running().rev().limit(1)), ["id2"]);
+    assert!(
+        store
+            .view()
+            .find(running().rev().limit(1))
+            .map(|task| &task.id)
+            .eq(["id2"])
+    );
     // SwarmKit has no such selector: a range of states.
     let (new, running): (i32, i32) = (TaskState::New.into(), TaskState::Running.into());
     assert_eq!(

@@ -30,7 +30,8 @@ impl Control {
         &self,
         request: GetClusterRequest,
     ) -> Result<GetClusterResponse, Refusal> {
-        let view = self.view();
+        request::id(&request.cluster_id, "cluster_id")?;
+        let view = self.state()?;
         let mut cluster = self.find::<Cluster>(&request.cluster_id, "cluster_id")?;
         revocations::show(&view, &mut cluster, self.now());
         Ok(GetClusterResponse {
@@ -46,7 +47,7 @@ impl Control {
         &self,
         request: ListClustersRequest,
     ) -> Result<ListClustersResponse, Refusal> {
-        let view = self.view();
+        let view = self.state()?;
         let mut clusters = self.list(request.filters, selected).await?;
         for cluster in &mut clusters {
             revocations::show(&view, cluster, self.now());
@@ -78,7 +79,7 @@ impl Control {
             now: self.now().into(),
         };
         let before = self.find::<Cluster>(&id, "cluster_id").ok();
-        let view = self.view();
+        let view = self.state()?;
         let mut updated = self
             .write(update.spec.encoded_len(), |tx| update.run(tx, &id))
             .await?;

@@ -137,7 +137,7 @@ impl<'a> Keeper<'a> {
             };
         }
         memory.stays_out |= match &info.swarm {
-            Swarm::Worker(id) => self.store.view().get::<Node>(Id::new(id)).is_some(),
+            Swarm::Worker(id) => self.store.partial_view().get::<Node>(Id::new(id)).is_some(),
             // The keeper sends the engine only to its own manager.
             Swarm::Joining(_) => !info.managers.iter().any(|address| own.has_local(address)),
             Swarm::None | Swarm::Manager => false,
@@ -223,7 +223,7 @@ impl<'a> Keeper<'a> {
         }
         // An operator may have acted meanwhile.
         let is_unchanged = self.engine.info().await.as_ref() == Ok(info);
-        let view = self.store.view();
+        let view = self.store.partial_view();
         let token = view
             .get::<Node>(Id::new(id))
             .and_then(|node| self.return_token(&view, node));
@@ -242,7 +242,7 @@ impl<'a> Keeper<'a> {
     }
 
     fn is_in_state(&self, memory: &Memory, state: State) -> bool {
-        let view = self.store.view();
+        let view = self.store.partial_view();
         let node = memory
             .node
             .as_ref()

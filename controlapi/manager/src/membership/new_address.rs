@@ -61,7 +61,7 @@ impl Membership {
         let Leader::At { node, .. } = self.cluster.leader() else {
             return None;
         };
-        let view = self.store.view();
+        let view = self.store.partial_view();
         let new = pairing::label(view.get::<Node>(Id::new(&node))?, NEW_ADDRESS_LABEL)?;
         (self.cluster.listed_address(&node)? != new).then(|| (node, new.to_owned()))
     }

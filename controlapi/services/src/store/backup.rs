@@ -40,7 +40,7 @@ impl BackupService {
     async fn warnings(&self, saved: Snapshot<Orchestration>) -> Result<Vec<String>, Refusal> {
         let (now, doubt) = match timeout(LATEST_WAIT, self.store.view_latest()).await {
             Ok(Ok(latest)) => (latest, None),
-            _ => (self.store.view(), Some(NO_LEADER)),
+            _ => (self.store.partial_view(), Some(NO_LEADER)),
         };
         off_thread(move || {
             let mut warnings = harm::warnings(&now, &saved);

@@ -20,7 +20,7 @@ pub(super) fn message(
     let public = |stored| {
         let mut object = public_object(stored);
         if let Some(Kind::Node(node)) = &mut object.object {
-            fill_in_networks(&store.view(), [node]);
+            fill_in_networks(&store.partial_view(), [node]);
         }
         object
     };

@@ -55,7 +55,7 @@ impl Member<'_> {
             self.manager.cluster().member(),
         ) {
             let (engine, options) = (Engine::new(socket.clone()), self.settings.join_options());
-            let token = worker_token(&self.store.view());
+            let token = worker_token(&self.store.partial_view());
             if let Err(error) = engine
                 .join_own(&member.advertised(), &token, &options)
                 .await
@@ -136,7 +136,7 @@ impl Member<'_> {
     /// Waits until this manager has a vote and its engine can run tasks. Returns the node ID that Docker's clients see.
     async fn ready(&self) -> Result<String, ChangeError> {
         let node = || {
-            let (view, cluster) = (self.store.view(), self.manager.cluster());
+            let (view, cluster) = (self.store.partial_view(), self.manager.cluster());
             let own = view.get::<Node>(Id::new(&cluster.node()))?;
             let is_reachable =
                 own.manager_status.as_ref()?.reachability() == Reachability::Reachable;
@@ -175,7 +175,7 @@ impl Member<'_> {
         let cluster = self.manager.cluster();
         let mut voters = cluster.members();
         voters.retain(|member| member.is_voter);
-        let view = self.store.view();
+        let view = self.store.partial_view();
         let stays = |other: &&ManagerStatus| {
             let status = view
                 .get::<Node>(Id::new(&other.node))

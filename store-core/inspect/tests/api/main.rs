@@ -377,7 +377,6 @@ async fn a_query_comes_in_pages_of_limited_size() {
     for parameters in ["after=x", "limit=0", "limit=1001", "limit=x"] {
         assert_eq!(page(&store, Query::all(), parameters).await.0, 400);
     }
-    assert_eq!(page(&store, Query::all().limit(1), "").await.0, 500);
     write_large(&store);
     let (_, first) = page(&store, Query::all(), "").await;
     assert_eq!(first["objects"].as_array().unwrap().len(), 5);

@@ -45,7 +45,7 @@ pub(super) struct Interest<S: Schema, O> {
 impl<S: Schema, O: Kind<S>> Interest<S, O> {
     pub(super) fn new(query: Query<O>) -> Self {
         Self {
-            query: query.unlimited(),
+            query,
             conditions: Vec::new(),
             related: Vec::new(),
         }

@@ -26,9 +26,7 @@ fn start<W>(
 where
     W: Future<Output = Result<Next, Failure>> + Send + 'static,
 {
-    let query = Query::<Counter>::all()
-        .filter(|counter| counter.value < 100)
-        .limit(1);
+    let query = Query::<Counter>::all().filter(|counter| counter.value < 100);
     let reconciler = Reconciler::new(store, query)
         .concurrency(2)
         .backoff(SECOND, 8 * SECOND);

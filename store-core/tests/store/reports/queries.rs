@@ -71,7 +71,11 @@ fn descending_order_is_the_reverse() {
     let view = store.view();
     let numbers = |query: Query<Row>| view.find(query).map(|row| row.number).collect::<Vec<_>>();
     let odd = BY_GROUP_AND_NUMBER.prefix(&"odd".to_owned());
-    assert_eq!(numbers(odd.rev().limit(2)), [3, 1]);
+    assert!(
+        view.find(odd.rev().limit(2))
+            .map(|row| row.number)
+            .eq([3, 1])
+    );
     let around_zero = BY_NUMBER.range(&-2..=&2).rev();
     assert_eq!(numbers(around_zero), [2, 1, 0, -1, -2]);
 }

@@ -11,8 +11,9 @@ fn they_return_what_find_returns_for_little_more_work() {
             let mut random = Generator(Random::new(seed));
             let view = random_store(&mut random).view();
             for _ in 0..60 {
-                let query = random.model().query(false).limit(1 << random.below(20));
-                for query in [query.clone(), query.rev()] {
+                let query = random.model().query(false);
+                let limit = 1 << random.below(20);
+                for query in [query.clone().limit(limit), query.rev().limit(limit)] {
                     let (mut borrowed, mut owned) =
                         (view.find(query.clone()), view.find_owned(query.clone()));
                     let found: Vec<_> = owned.by_ref().collect();

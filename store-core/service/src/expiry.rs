@@ -59,8 +59,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// - An expired object stays visible until its deletion commits, which needs a leader. If that matters, compare its time when you read it.
 /// - Objects are deleted in [portions](store_core::WriteTx::delete_portion), the earliest first. Other writers take their turns in between.
 /// - A deletion takes along the objects that refer to it with `cascade`, even if they have not expired.
-/// - A cascade that is too large for one transaction is deleted [in portions](Store::delete_cascade), and the expired object last. An
-///   extension in between saves that object, but only the rest of its cascade. If that matters, refuse to extend an expired object.
+/// - A cascade that is too large for one transaction is deleted [in portions](Store::delete_cascade), and the expired object last.
+///   A transaction first [marks](store_core::Meta::is_expiring) that object, and from then on an extension fails.
 /// - After an outage, everything that has expired meanwhile is deleted at once. If clients renew the objects, use [`expire_with_grace`].
 ///
 /// # Objects that cannot be deleted

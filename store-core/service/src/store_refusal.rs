@@ -193,6 +193,8 @@ impl StoreRefusal {
                 key: text(target_key),
                 by: text(table),
             }),
+            // For a client, it is as good as gone.
+            ReferenceError::Expiring { table, key, .. } => Some(Self::missing(table, key)),
             ReferenceError::CascadeTooLarge { .. } | ReferenceError::PortionTooLarge { .. } => {
                 Some(Self::invalid(
                     &"too many objects depend on this one to delete them at once",

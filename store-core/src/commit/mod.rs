@@ -9,6 +9,7 @@ mod cascade;
 pub(crate) mod cascade_portion;
 pub(crate) mod effects;
 mod encoded;
+mod expiring;
 pub(crate) mod history;
 pub(crate) mod integrity;
 pub(crate) mod loan;

@@ -5,11 +5,13 @@
 //! chain takes linear time. The order comes from a snapshot, but each deletion is checked in its own transaction.
 
 use std::collections::{HashMap, HashSet};
+use std::convert::Infallible;
 use std::fmt;
 use std::sync::Arc;
 
 use crate::commit::integrity::Integrity;
 use crate::commit::write::{Size, WriteTx};
+use crate::object::error::DeleteError;
 use crate::object::query::Query;
 use crate::object::reference::ReferenceError::CascadeTooLarge;
 use crate::schema::Schema;
@@ -97,6 +99,14 @@ impl<O> Sweep<O> {
             if !is_first {
                 return Some(at);
             }
+            match mark_before_portions::<S, O>(tx, slot) {
+                Ok(true) => return Some(at),
+                Ok(false) => {}
+                Err(_) => {
+                    self.keep(tx, row, current);
+                    continue;
+                }
+            }
             match tx.cascade_portion::<O>(object.key(), has_begun) {
                 // A second plan waits for the next sweep, so that a cascade that keeps growing does not keep the other objects.
                 Ok((deleted, plan)) if deleted.more && !(has_begun && plan.is_some()) => {
@@ -133,6 +143,28 @@ impl<O> Sweep<O> {
         }
         add_with_owners(row, &mut self.kept, &spared);
     }
+}
+
+/// Marks an object as expiring, unless it has the mark. Returns whether it has written, which takes a transaction of its own.
+///
+/// # Errors
+/// If the cascade cannot be deleted. The object then stays as it is, and can be renewed.
+fn mark_before_portions<S: Schema, O: Kind<S>>(
+    tx: &mut WriteTx<'_, S>,
+    slot: u32,
+) -> Result<bool, DeleteError> {
+    let object = Arc::clone(tx.tables.get::<O>().row(slot));
+    if object.meta().is_expiring() {
+        return Ok(false);
+    }
+    // The first portion checks the whole cascade. An error undoes the step.
+    let Err(trial) =
+        tx.step(|tx| Err::<Infallible, _>(tx.cascade_portion::<O>(object.key(), false)));
+    trial.map(drop)?;
+    tx.mark_expiring::<O>(slot)?;
+    // A table that is written by hand may not store the mark.
+    let marked = tx.tables.get::<O>().row(slot);
+    Ok(marked.meta().is_expiring())
 }
 
 impl<O> fmt::Debug for Sweep<O> {

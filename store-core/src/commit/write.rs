@@ -8,6 +8,7 @@ use std::time::SystemTime;
 
 use proposer::{AbortReason, Epoch, Version};
 
+use crate::commit::expiring::expiring;
 use crate::commit::integrity::{AnyEvent, Integrity};
 use crate::commit::options::Limits;
 use crate::commit::quota::Usage;
@@ -158,12 +159,23 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     ///
     /// # Errors
     /// The first that applies, in the order of [`CreateError`]'s variants.
+    pub fn create<O: Kind<S>>(&mut self, object: O) -> Result<Arc<O>, CreateError> {
+        self.create_at(object, self.now)
+    }
+
+    /// Like [`WriteTx::create`], but with this creation time, for example to move an object from another table.
+    ///
+    /// # Errors
+    /// Those of [`WriteTx::create`].
     #[inline(never)]
-    pub fn create<O: Kind<S>>(&mut self, mut object: O) -> Result<Arc<O>, CreateError> {
-        let created = object.meta().created.or(Some(self.now));
+    pub fn create_at<O: Kind<S>>(
+        &mut self,
+        mut object: O,
+        created: SystemTime,
+    ) -> Result<Arc<O>, CreateError> {
         object.set_meta(Meta {
             version: self.version,
-            created,
+            created: Some(created),
             updated: Some(self.now),
         });
         let mut change = Event::Created(O::wrap(Arc::new(object)));
@@ -219,7 +231,11 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         let given = object.meta();
         let table = self.tables.get::<O>();
         let old = slot.map(|slot| table.row(slot));
-        let created = created.or(old.map_or(given.created, |old| old.meta().created));
+        let stored = old.map_or(given, |old| old.meta());
+        if old.is_some() && stored.is_expiring() {
+            return Err(expiring(O::TABLE, key_text(object.key())).into());
+        }
+        let created = created.or(stored.created);
         object.set_meta(Meta {
             version: self.version,
             created,
@@ -525,7 +541,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         checked.map_err(RuleError::new)
     }
 
-    fn record(&mut self, change: Event<S>, bytes: usize) {
+    pub(super) fn record(&mut self, change: Event<S>, bytes: usize) {
         self.tables.track_original(&change, None);
         self.bytes += bytes;
         self.changes.push(change);
@@ -533,7 +549,9 @@ impl<'a, S: Schema> WriteTx<'a, S> {
 }
 
 /// Checks a change. Returns the object to store, which the change then has too, and the size of the change in the log.
-fn read_back<S: Schema, O: Kind<S>>(change: &mut Event<S>) -> Result<(Arc<O>, usize), RuleError> {
+pub(super) fn read_back<S: Schema, O: Kind<S>>(
+    change: &mut Event<S>,
+) -> Result<(Arc<O>, usize), RuleError> {
     let bytes = read_back::written(change)?;
     let object = O::unwrap(change.object()).expect("an object is read back as one of its kind");
     Ok((Arc::clone(object), bytes))

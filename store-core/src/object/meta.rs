@@ -19,9 +19,9 @@ mod serialized;
 pub struct Meta {
     /// The version of the transaction that wrote the object.
     pub version: Version,
-    /// When the object was created. Set by `create`, unless the caller provided a time; updates keep it.
+    /// When the object was created. `create` sets it, and updates keep it.
     pub created: Option<SystemTime>,
-    /// When the object was last written.
+    /// When the object was last written, unless it [is expiring](Meta::is_expiring).
     pub updated: Option<SystemTime>,
 }
 
@@ -35,7 +35,25 @@ const TOO_FAR: &str = "the time of an object is beyond what the clock can show";
 /// A time: seconds since 1970, rounded down, and nanoseconds.
 pub(super) type Seconds = (i64, u32);
 
+/// Stands in [`Meta::updated`] while an object is expiring: one second before 1970, which no clock of a store shows.
+const EXPIRING: Seconds = (-1, 0);
+
 impl Meta {
+    /// Whether the object has expired, and its cascade is being deleted in portions. It can no longer be updated, and is deleted last.
+    #[must_use]
+    pub fn is_expiring(&self) -> bool {
+        self.updated
+            .is_some_and(|time| time < SystemTime::UNIX_EPOCH && seconds(time) == EXPIRING)
+    }
+
+    pub(crate) fn expiring(version: Version, created: Option<SystemTime>) -> Self {
+        Self {
+            version,
+            created,
+            updated: time(EXPIRING).ok(),
+        }
+    }
+
     /// Appends a 40-byte encoding, for implementations of [`Object::encode`](crate::Object::encode) that have no format
     /// of their own.
     pub fn encode(&self, out: &mut Vec<u8>) {

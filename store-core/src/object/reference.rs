@@ -220,4 +220,15 @@ pub enum ReferenceError {
         /// The number of objects in that part.
         objects: usize,
     },
+    /// The object cannot be updated, because it [is expiring](crate::Meta::is_expiring).
+    #[error(
+        "{table} {key} has expired, and is being deleted with all that refers to it; create it again once it is gone"
+    )]
+    #[non_exhaustive]
+    Expiring {
+        /// The table of the object.
+        table: &'static str,
+        /// Its primary key.
+        key: String,
+    },
 }

@@ -55,8 +55,10 @@ impl Due {
                 Err(Error::Aborted(AbortReason::TooLarge { max, .. })) if max < refused_above => {
                     refused_above = max;
                 }
-                // This log exempts no object from its limit, so the first one stays.
-                Err(Error::Aborted(AbortReason::TooLarge { .. })) => next = Some(start + 1),
+                // This log exempts no object from its limit, or a full disk takes no mark. So the first object stays.
+                Err(Error::Aborted(AbortReason::TooLarge { .. } | AbortReason::NoSpace { .. })) => {
+                    next = Some(start + 1)
+                }
                 outcome => next = outcome?.value,
             }
             // A log in memory commits at once, so nothing else would let other tasks of this thread run.

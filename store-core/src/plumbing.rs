@@ -14,7 +14,7 @@ pub use crate::object::reference::{References, RefersTo};
 pub use crate::object::topic::Topic;
 pub use crate::schema::AnyObject;
 pub use crate::schema::changes::Changes;
-pub use crate::schema::kind::KindDef;
+pub use crate::schema::kind::{KindDef, ListedIn};
 pub use crate::schema::tables::StateView;
 pub use crate::store::read::LatestView;
 pub use crate::view::groups::Groups;

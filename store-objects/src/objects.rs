@@ -12,6 +12,7 @@ macro_rules! stored_as_message {
         const TABLE: &'static str = <Self as $crate::Annotated>::KIND;
         // `tests/objects/exact.rs` shows it.
         const ENCODING_IS_EXACT: bool = true;
+        const ONLY_SCHEMA: Option<&'static str> = Some("store_objects::objects::Orchestration");
 
         fn key(&self) -> &$crate::Id<Self> {
             $crate::Id::new(&self.id)
@@ -67,8 +68,7 @@ pub use by_id::ById;
 
 use std::sync::Arc;
 
-use store_core::inheritance::{Inherits, Schemas};
-use store_core::{DecodeError, Event, Object, Rules, Schema, Watch, schema};
+use store_core::{DecodeError, Event, Object, Schema, Watch, schema};
 
 #[allow(clippy::wildcard_imports, reason = "`for_kinds!` names all kinds")]
 use crate::wire::*;
@@ -89,11 +89,6 @@ macro_rules! tables {
             /// One object of any kind.
             pub enum StoreObject for Orchestration { $($kind $(with $rules)?),+ }
         }
-
-        $(
-            /// Never called: an extension has the rules of `Orchestration`. This makes an attempt to add others a compile error.
-            impl<S: Schema> Rules<S> for $kind where Schemas: Inherits<S, Self> {}
-        )+
 
         impl StoreObject {
             /// Returns the name of the object's table.

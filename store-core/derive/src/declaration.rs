@@ -86,6 +86,7 @@ impl<'a> Declaration<'a> {
         let mut mistakes = Mistakes::default();
         for field in fields {
             mistakes.check(encoding::check_order(&field.ty));
+            mistakes.check(encoding::check_immutable(field));
             for attribute in with_name(&field.attrs, "object") {
                 let needs = "`#[object(...)]` belongs before the struct; `#[index]` makes an index of this field";
                 mistakes.add(Error::new_spanned(attribute, needs));

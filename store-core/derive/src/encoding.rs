@@ -1,4 +1,4 @@
-//! Rejects fields that replicas would encode differently, or that would be missing after a restart.
+//! Rejects fields that replicas would encode differently, or whose values would be lost at a restart.
 
 use syn::ext::IdentExt as _;
 use syn::punctuated::Punctuated;
@@ -6,6 +6,11 @@ use syn::spanned::Spanned as _;
 use syn::{Attribute, Error, Expr, ExprLit, Field, Ident, Lit, Meta, Result, Token, Type};
 
 use crate::key_type;
+
+const NEVER_WRITTEN: &str = "the store would lose the value of this field; remove `skip_serializing`, keep any `default`, and hide the \
+    field from clients with `Feed::map`. If it must not be stored, write `#[serde(skip)]`";
+const NEVER_READ: &str = "the store would lose the value of this field; replace `skip_deserializing` by `default`, and give the input of \
+    clients a struct of its own. If it must not be stored, write `#[serde(skip)]`";
 
 /// Rejects a field whose encoding depends on more than its value.
 pub(crate) fn check_order(field: &Type) -> Result<()> {
@@ -20,7 +25,29 @@ pub(crate) fn check_order(field: &Type) -> Result<()> {
     Ok(())
 }
 
-/// Rejects a field that serde leaves out, if the store needs it as `purpose`, or if objects without it cannot be decoded.
+/// Rejects a stored field that can change outside of a transaction.
+pub(crate) fn check_immutable(field: &Field) -> Result<()> {
+    let found = key_type::interior_mutability(&field.ty);
+    match found.filter(|_| !is_skipped(&serde_options(&field.attrs))) {
+        Some((name, plain)) => Err(Error::new_spanned(
+            &field.ty,
+            format!(
+                "a change through `{name}` never reaches the log, and is lost when the program restarts; write {plain} instead, which \
+                 reads the same stored data, and change it with `tx.modify`"
+            ),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Whether serde neither writes nor reads a field with these options.
+fn is_skipped(options: &[Meta]) -> bool {
+    let has = |name| options.iter().any(|option| is(option, &[name]));
+    has("skip") || (has("skip_serializing") && has("skip_deserializing"))
+}
+
+/// Rejects a field that serde leaves out, if the store needs it as `purpose`, if it is left out in only one direction, or if objects
+/// without it cannot be decoded.
 pub(crate) fn check_skipped(
     container: &[Attribute],
     field: &Field,
@@ -37,7 +64,10 @@ pub(crate) fn check_skipped(
             Some(purpose) if is(option, &["skip", "skip_serializing", "skip_deserializing"]) => {
                 format!("{purpose} must be stored, or it is lost when the program restarts")
             }
-            _ if !is_optional && is(option, &["skip_serializing", "skip_serializing_if"]) => {
+            _ if is_skipped(&options) => continue,
+            _ if is(option, &["skip_serializing"]) => NEVER_WRITTEN.to_owned(),
+            _ if is(option, &["skip_deserializing"]) => NEVER_READ.to_owned(),
+            _ if !is_optional && is(option, &["skip_serializing_if"]) => {
                 "without this field, an object cannot be decoded; add `default`".to_owned()
             }
             _ => continue,

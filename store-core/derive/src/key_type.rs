@@ -23,6 +23,29 @@ pub(crate) enum Shape {
 /// Types whose `iter` returns the keys of an object.
 const LISTS: &[&str] = &["Option", "Vec", "VecDeque", "BTreeSet"];
 
+/// The locks and cells that serde encodes like their content.
+const WRAPPERS: [&str; 6] = [
+    "Mutex",
+    "RwLock",
+    "Cell",
+    "RefCell",
+    "AtomicCell",
+    "ArcSwap",
+];
+const ATOMICS: [&str; 11] = [
+    "AtomicBool",
+    "AtomicU8",
+    "AtomicU16",
+    "AtomicU32",
+    "AtomicU64",
+    "AtomicUsize",
+    "AtomicI8",
+    "AtomicI16",
+    "AtomicI32",
+    "AtomicI64",
+    "AtomicIsize",
+];
+
 /// Returns the keys of a field with this type.
 ///
 /// A `String` is looked up by `str`, a `Vec<u8>` by `[u8]`, an `Option<T>` or `Vec<T>` by the key of `T`, a `BTreeMap<K, V>` by `(K, V)`.
@@ -48,6 +71,21 @@ pub(crate) fn mentions(outer: &Type, name: &str) -> bool {
     tokens
         .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
         .any(|word| word == name)
+}
+
+/// Finds an atomic, a lock or a cell anywhere in a type. Returns its name, and the type with the same encoding.
+pub(crate) fn interior_mutability(outer: &Type) -> Option<(&'static str, String)> {
+    // A program's own `Cell` or `Mutex` has no type argument.
+    let tokens = format!(" {}", outer.to_token_stream()).replace(['(', '['], " ");
+    let is_used = |name: &&str| tokens.contains(&format!(" {name} <"));
+    if let Some(name) = WRAPPERS.into_iter().find(is_used) {
+        return Some((name, "the type within it".to_owned()));
+    }
+    let name = ATOMICS.into_iter().find(|name| mentions(outer, name))?;
+    Some((
+        name,
+        format!("`{}`", name.trim_start_matches("Atomic").to_lowercase()),
+    ))
 }
 
 /// Returns the type that a key is borrowed as.

@@ -3,8 +3,8 @@
 //! Because each field has its name, another release of a program can add, remove, reorder and rename fields with serde's own
 //! attributes. [Changing a table](crate::guides::changing_a_table) shows how.
 //!
-//! Some values change on the way: `Some(None)` and `Some(Value::Null)` become `None`, and a field with `#[serde(skip)]` gets its default.
-//! Unless the table is declared exact, the store keeps the decoded object, so the writer sees that at once.
+//! A field with `#[serde(skip)]` gets its default on the way. Unless the table is declared exact, the store keeps the decoded object, so the
+//! writer sees that at once. The store refuses `Some(None)` and `Some(Value::Null)` if they would be read back as `None`.
 //!
 //! This encoding is *compact*: an IP address is its bytes, for example. Some values survive only the [`readable`] encoding, in which they
 //! have the form that they have in JSON. The store refuses them with a hint at `#[object(readable)]`.
@@ -59,9 +59,9 @@ pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
 pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
     let style = Style::shallow(Form::Compact);
     Ok(match count(&style.of(object)) {
-        Ok(len) => Measurement::of(len, !style.depends_on_form()),
+        Ok(len) => Measurement::of(len, !style.depends_on_form(), style.fragile()),
         // A deep object is not compared with its copy.
-        Err(_) => Measurement::of(deep_bytes(object)?.len(), true),
+        Err(_) => Measurement::of(deep_bytes(object)?.len(), true, style.fragile()),
     })
 }
 
@@ -76,6 +76,7 @@ pub fn encode_checked(
     Ok(Measurement::of(
         out.len() - start,
         is_deep || !style.depends_on_form(),
+        style.fragile(),
     ))
 }
 

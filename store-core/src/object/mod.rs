@@ -9,11 +9,13 @@ mod content_hash;
 mod crate_keys;
 pub(crate) mod error;
 pub(crate) mod fnv;
+pub(crate) mod fragile;
 pub(crate) mod index;
 pub(crate) mod kept;
 pub(crate) mod key;
 pub(crate) mod key_range;
 pub(crate) mod key_set;
+pub(crate) mod limited;
 pub(crate) mod lookup;
 pub(crate) mod measurement;
 #[cfg(feature = "derive")]
@@ -111,6 +113,10 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// For `store-service`: the table limits its own size, and does not count towards the quota. `#[object(outside_quota)]` sets it.
     #[doc(hidden)]
     const IS_OUTSIDE_QUOTA: bool = false;
+
+    /// For `store-objects`: the path of the only schema that may list this table, because that schema has its rules and its encoding.
+    #[doc(hidden)]
+    const ONLY_SCHEMA: Option<&'static str> = None;
 
     /// Returns the primary key.
     fn key(&self) -> &Self::Key;

@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 
 use crate::object::caught::caught;
 use crate::object::error::WriteError;
+use crate::object::fragile::Fragile;
 use crate::object::messagepack::{decode, encode_sorted, with_stack_for};
 use crate::object::purpose::{self, Purpose};
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
@@ -78,10 +79,19 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
     /// a `HashSet`, of a flattened map, and of any other map of unknown length are sorted.
     ///
     /// # Errors
-    /// If it cannot be encoded or decoded, has more than 1 023 levels, or changes with every round trip.
+    /// If it cannot be encoded or decoded, has more than 1 023 levels, changes with every round trip, or would lose a `Some(None)`.
     pub fn new(value: &T) -> Result<Self, StowError> {
+        Self::checked_by(value, Fragile::check_stored)
+    }
+
+    /// Like [`Stowed::new`], for a value that was decoded from stored data, which must open whatever it has.
+    fn from_stored(value: &T) -> Result<Self, StowError> {
+        Self::checked_by(value, |_, _| Ok(()))
+    }
+
+    fn checked_by(value: &T, check: Check) -> Result<Self, StowError> {
         let of = type_name::<T>();
-        let bytes = purpose::with(Purpose::Storing, || caught(|| settled(value)));
+        let bytes = purpose::with(Purpose::Storing, || caught(|| settled(value, check)));
         let bytes = bytes.map_err(|cause| StowError::Unwritable { of, cause })?;
         Ok(Self::of(Content::Encoded(bytes.into())))
     }
@@ -140,15 +150,22 @@ fn read<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, DecodeError> {
     caught(|| with_stack_for(bytes, || decode(bytes)))
 }
 
+/// Compares what a value has with what its decoded copy has.
+type Check = fn(Fragile, Fragile) -> Result<(), &'static str>;
+
 /// Encodes and decodes a value until it no longer changes.
-fn settled<T: Serialize + DeserializeOwned + Send>(value: &T) -> Result<Vec<u8>, DecodeError> {
-    let mut bytes = encode_sorted(value)?;
+fn settled<T: Serialize + DeserializeOwned + Send>(
+    value: &T,
+    check: Check,
+) -> Result<Vec<u8>, DecodeError> {
+    let (mut bytes, given) = encode_sorted(value)?;
     for _ in 0..=ROUND_TRIP_CHANGES_MAX {
         let copy: T =
             read(&bytes).map_err(|error| format!("its encoding cannot be decoded: {error}"))?;
-        let again = encode_sorted(&copy)?;
+        let (again, kept) = encode_sorted(&copy)?;
         // A collection that cannot be sorted may never come back in the same order.
         if distance(&bytes, &again) == 0 {
+            check(given, kept)?;
             return Ok(again);
         }
         bytes = again;

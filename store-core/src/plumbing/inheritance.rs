@@ -13,7 +13,7 @@
 
 pub use crate::commit::base_of::Extends;
 pub use crate::schema::extended::{
-    Extended, FirstKinds, Inherits, Lists, Schemas, inherited, kinds,
+    Extended, FirstKinds, Inherits, Lists, Schemas, inherited, kinds, may_list,
 };
 pub use crate::schema::extended_codec::{
     decode_changes, encode_changes, encoded_change_len, read_record, write_record,

@@ -79,9 +79,7 @@
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// - **Do not list a table of another schema instead of extending that schema.** It compiles, but the table then has none of its rules, and
-///   another encoding.
-/// - The base alone decides the rules of its tables. The store does not call an `impl Rules<Mine> for Worker`.
+/// - The base alone decides the rules of its tables, so an `impl Rules<Mine> for Worker` does not compile.
 /// - The store does not open if one of your tables has the name of a table that the base has, or has retired.
 /// - `Base` refuses data with your objects, and names their table. It opens a backup without such objects, and a log without changes of
 ///   them. To drop them, open the data with `struct Rest: Base {}` and [`RETIRED_TABLES`], and save a backup.
@@ -197,6 +195,18 @@ macro_rules! schema {
             $crate::schema!(@inherited_kinds $schema $(, $base)?);
 
             $(
+                #[cfg($cfg)]
+                impl $crate::ListedIn<$schema> for $kind {}
+
+                #[cfg($cfg)]
+                const _: () = ::std::assert!(
+                    $crate::inheritance::may_list::<$kind>(::std::concat!(::std::module_path!(), "::", ::std::stringify!($schema))),
+                    ::std::concat!(
+                        "`", ::std::stringify!($name), "` would lose its rules and its encoding in this schema; ",
+                        "extend its own schema instead, as in `struct ", ::std::stringify!($schema), ": Base {{ … }}`"
+                    )
+                );
+
                 #[cfg($cfg)]
                 $crate::schema!(@rules $schema, $kind, $($rules)?);
 

@@ -59,7 +59,6 @@ pub trait FirstKinds<S: Schema, const N: usize> {
     fn push(kinds: &mut Vec<KindDef<S>>);
 }
 
-// `Rules` has no such implementation: it would conflict with every `impl<S: Schema> Rules<S> for Job`.
 #[diagnostic::do_not_recommend]
 impl<S: Schema, O: Object> Kind<S> for O
 where
@@ -77,6 +76,16 @@ where
 
     fn table() -> &'static TableDef<Self> {
         <Schemas as Inherits<S, O>>::table()
+    }
+}
+
+/// Whether the schema with this path may list a table.
+#[must_use]
+pub const fn may_list<O: Object>(schema: &str) -> bool {
+    match O::ONLY_SCHEMA {
+        // `==` is not available in a constant.
+        Some(only) => only.eq_ignore_ascii_case(schema),
+        None => true,
     }
 }
 

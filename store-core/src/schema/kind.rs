@@ -42,6 +42,14 @@ pub trait Kind<S: Schema>: Object {
     fn table() -> &'static TableDef<Self>;
 }
 
+/// The schema `S` lists this table itself, instead of having it from its base. [`schema!`](crate::schema!) implements this trait.
+#[diagnostic::on_unimplemented(
+    message = "the store would never check these rules, because the schema `{S}` does not list `{Self}`",
+    note = "implement `Rules` for the schema that lists the table `with rules`; an extension cannot add rules to a table of its base",
+    note = "if the schema is a type parameter, add `where Self: ListedIn<{S}>`"
+)]
+pub trait ListedIn<S> {}
+
 /// Rules for changes of a kind, in addition to unique keys.
 ///
 /// To implement this trait for a table, list it as `Job with rules` in [`schema!`](crate::schema!), which has an example.
@@ -51,7 +59,7 @@ pub trait Kind<S: Schema>: Object {
 /// The store also asks about deletions that it only tries, so a rule must have no side effects. Replicas do not check rules again.
 ///
 /// The rules of a table belong to the schema that lists it. A schema that extends that one cannot replace them, or add to them.
-pub trait Rules<S: Schema>: Object {
+pub trait Rules<S: Schema>: Object + ListedIn<S> {
     /// Checks a change.
     ///
     /// # Errors

@@ -34,6 +34,9 @@ pub(crate) fn written<S: Schema>(change: &mut Event<S>) -> Result<usize, RuleErr
     let kind = kind_of::<S>(change.object());
     let len = caught(|| {
         let measured = (kind.check_and_keep)(change.object()).map_err(RuleError::into_source)?;
+        if !measured.fragile.is_none() {
+            return settle_fragile(change, measured);
+        }
         if kind.is_exact {
             // A kind that is exact and written by hand has tests of its own.
             if cfg!(debug_assertions) && kind.is_derived {
@@ -171,6 +174,21 @@ fn settle<S: Schema>(change: &mut Event<S>, measured: Measurement) -> Result<usi
             Err(RESTLESS.into())
         })
     })
+}
+
+/// Like [`settle`], and checks that the copy still has the fragile parts. An exact table gets no exception, because its writer would keep
+/// another object than its followers.
+#[cold]
+fn settle_fragile<S: Schema>(
+    change: &mut Event<S>,
+    measured: Measurement,
+) -> Result<usize, DecodeError> {
+    let len = settle(change, measured)?;
+    let copy = (kind_of::<S>(change.object()).check_and_keep)(change.object());
+    measured
+        .fragile
+        .check_stored(copy.map_err(RuleError::into_source)?.fragile)?;
+    Ok(len)
 }
 
 /// Lets the kind refuse the decoded copy of an object, or add its advice to the error of the decoder.

@@ -82,7 +82,10 @@ fn rules_may_be_generic_and_the_only_schema_of_a_table_is_inferred() {
         id: u64,
         meta: Meta,
     }
-    impl<S: Schema> Rules<S> for Locked {
+    impl<S: Schema> Rules<S> for Locked
+    where
+        Self: store_core::ListedIn<S>,
+    {
         fn check(_: &Checked<'_, Self>, _: &StateView<'_, S>) -> Result<(), RuleError> {
             Err(RuleError::new("the table is read-only"))
         }

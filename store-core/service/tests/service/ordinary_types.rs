@@ -120,7 +120,6 @@ fn values() -> Vec<Value> {
         Value::Set((0..9).map(Uuid::from_u128).collect()),
         Value::Unit((), Marker, PhantomData),
         Value::Optional(None),
-        Value::Optional(Some(None)),
         Value::Optional(Some(Some(0))),
         Value::OptionalUnit(Some(Marker)),
         Value::Json(serde_json::json!({ "a": [1, -1, 0.5, null, "b"] })),
@@ -228,7 +227,6 @@ fn a_change_that_json_makes_too_is_no_loss_and_hides_none() {
             meta: Meta,
             peer: SocketAddr,
             #[serde(skip)] cache: u8,
-            #[serde(skip_deserializing)] derived: u8,
             /// JSON has no such keys.
             loads: BTreeMap<(u8, u8), f32>,
         }
@@ -240,13 +238,12 @@ fn a_change_that_json_makes_too_is_no_loss_and_hides_none() {
             meta: Meta::default(),
             peer: peer.parse().unwrap(),
             cache: 1,
-            derived: 1,
             loads: [((1, 2), f32::NAN)].into(),
         };
         memory::<Ports>().update(|tx| tx.create(port.clone()))
     };
     let stored = write("[::1]:1", "[::1]:2").unwrap().value;
-    assert_eq!((stored.cache, stored.derived), (0, 0));
+    assert_eq!(stored.cache, 0);
     for (address, peer) in [("[::1%3]:1", "[::1]:2"), ("[::1]:1", "[::1%3]:2")] {
         let error = write(address, peer).unwrap_err().to_string();
         assert!(error.contains("#[object(readable)]"), "{error}");

@@ -26,10 +26,11 @@ pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
 /// # Errors
 /// Like [`check`](super::check).
 pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
-    let len = super::count(&Style::shallow(Form::Readable).of(object)).or_else(|_| {
+    let shallow = Style::shallow(Form::Readable);
+    let len = super::count(&shallow.of(object)).or_else(|_| {
         super::deep_bytes(&Style::new(Form::Readable).of(object)).map(|bytes| bytes.len())
     })?;
-    Ok(Measurement::of(1 + len, false))
+    Ok(Measurement::of(1 + len, false, shallow.fragile()))
 }
 
 /// Like [`encode_checked`](super::encode_checked), for the readable encoding.
@@ -42,7 +43,7 @@ pub fn encode_checked(
     let start = out.len();
     out.push(MARK);
     super::write_checked(&shallow.of(object), &deep.of(object), out)?;
-    Ok(Measurement::of(out.len() - start, false))
+    Ok(Measurement::of(out.len() - start, false, shallow.fragile()))
 }
 
 /// Like [`encode`](super::encode), for the readable encoding.

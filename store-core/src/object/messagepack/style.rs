@@ -9,6 +9,7 @@ use serde::ser::{
 
 use super::flattened;
 use super::hash_order::List;
+use crate::object::fragile::Fragile;
 use crate::object::nesting::DEPTH_MAX;
 
 /// Maximum number of levels in a shallow style. `serde_json` reads no more. A style takes more stack than the plain encoder, so a deeper
@@ -16,6 +17,9 @@ use crate::object::nesting::DEPTH_MAX;
 const LEVELS_MAX: u8 = 128;
 // A variant with fields is two levels in the encoding. So a value that a shallow style accepts is never too deep to be stored.
 const _: () = assert!(2 * (LEVELS_MAX as usize + 1) <= DEPTH_MAX);
+
+/// The struct as which `serde_json` serializes a number if it has the feature `arbitrary_precision`.
+const PRIVATE_NUMBER: &str = "$serde_json::private::Number";
 
 /// The form of the values that JSON and plain `MessagePack` encode differently.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,6 +49,7 @@ pub(super) struct Style {
     order: Order,
     has_marked: Cell<bool>,
     depends_on_form: Cell<bool>,
+    fragile: Cell<Fragile>,
 }
 
 /// A value that is serialized in a style.
@@ -85,6 +90,10 @@ impl Style {
             order: Order::Given,
             has_marked: Cell::new(false),
             depends_on_form: Cell::new(false),
+            fragile: Cell::new(Fragile {
+                empty_somes: 0,
+                has_private_number: false,
+            }),
         }
     }
 
@@ -138,6 +147,11 @@ impl Style {
         self.depends_on_form.get()
     }
 
+    /// Returns what the values that were serialized in this style have.
+    pub(super) fn fragile(&self) -> Fragile {
+        self.fragile.get()
+    }
+
     /// Returns the form for a value that depends on it.
     fn ask(&self) -> Form {
         self.depends_on_form.set(true);
@@ -161,9 +175,12 @@ impl Style {
         items: impl Iterator<Item = T>,
     ) -> Result<Vec<usize>, rmp_serde::encode::Error> {
         let mut encoded = Vec::new();
+        // The items count when they are written.
+        let fragile = self.fragile();
         for item in items {
             encoded.push(rmp_serde::to_vec_named(&self.of(&item))?);
         }
+        self.fragile.set(fragile);
         Ok(ascending(&encoded))
     }
 }
@@ -171,6 +188,28 @@ impl Style {
 impl<'a> Place<'a> {
     const fn of<T: ?Sized>(self, value: &'a T) -> Styled<'a, T> {
         Styled { value, place: self }
+    }
+
+    /// Notes that nil stands here.
+    #[inline]
+    fn note_nil(self) {
+        if self.is_in_some {
+            self.style.fragile.update(|found| Fragile {
+                empty_somes: found.empty_somes + 1,
+                ..found
+            });
+        }
+    }
+
+    /// Notes that a struct with this name stands here.
+    #[inline]
+    fn note_struct(self, name: &str) {
+        if name == PRIVATE_NUMBER {
+            self.style.fragile.update(|found| Fragile {
+                has_private_number: true,
+                ..found
+            });
+        }
     }
 
     /// Returns the place of the parts of this value.
@@ -225,7 +264,7 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
         serialize_i8(value: i8) serialize_i16(value: i16) serialize_i32(value: i32) serialize_i64(value: i64)
         serialize_u8(value: u8) serialize_u16(value: u16) serialize_u32(value: u32) serialize_u64(value: u64)
         serialize_f32(value: f32) serialize_f64(value: f64) serialize_bool(value: bool)
-        serialize_char(value: char) serialize_str(value: &str) serialize_none() serialize_unit()
+        serialize_char(value: char) serialize_str(value: &str)
         serialize_unit_variant(name: &'static str, index: u32, variant: &'static str)
     }
 
@@ -234,8 +273,35 @@ impl<'a, S: Serializer> Serializer for Adapter<'a, S> {
         serialize_tuple(len: usize) -> SerializeTuple
         serialize_tuple_struct(name: &'static str, len: usize) -> SerializeTupleStruct
         serialize_tuple_variant(name: &'static str, index: u32, variant: &'static str, len: usize) -> SerializeTupleVariant
-        serialize_struct(name: &'static str, len: usize) -> SerializeStruct
         serialize_struct_variant(name: &'static str, index: u32, variant: &'static str, len: usize) -> SerializeStructVariant
+    }
+
+    #[inline]
+    fn serialize_none(self) -> Result<S::Ok, S::Error> {
+        self.place.note_nil();
+        self.inner.serialize_none()
+    }
+
+    #[inline]
+    fn serialize_unit(self) -> Result<S::Ok, S::Error> {
+        self.place.note_nil();
+        self.inner.serialize_unit()
+    }
+
+    type SerializeStruct = Adapter<'a, S::SerializeStruct>;
+
+    #[inline]
+    fn serialize_struct(
+        self,
+        name: &'static str,
+        len: usize,
+    ) -> Result<Self::SerializeStruct, S::Error> {
+        self.place.note_struct(name);
+        let inner = self.inner.serialize_struct(name, len)?;
+        Ok(Adapter {
+            inner,
+            place: self.place.within(),
+        })
     }
 
     type SerializeMap = Adapter<'a, S::SerializeMap>;

@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use super::style::{Form, Style};
 use super::{decode, deep_bytes, flattened, measure, write_named};
 use crate::object::error::RuleError;
+use crate::object::fragile::Fragile;
 use crate::object::nesting::{READABLE, with_stack_for};
 use crate::object::purpose::{self, Purpose};
 use crate::object::{distance, with_buffer};
@@ -42,17 +43,33 @@ pub fn check_decoded<T: Serialize + DeserializeOwned + Send>(
 /// are sorted, except where serde hides the collection, as within some flattened fields.
 ///
 /// # Errors
-/// Like [`check`](super::check).
+/// Like [`check`](super::check). Also if `Some(None)` or a similar value would be read as `None`.
 pub fn encode_message<T: Serialize + DeserializeOwned + Send>(
     value: &T,
 ) -> Result<Vec<u8>, RuleError> {
-    encode_in(value, Style::sorted)
+    let (bytes, fragile) = encode_in(value, Style::sorted)?;
+    // The receiver reports a value that cannot be decoded.
+    if fragile.empty_somes > 0
+        && let Ok(copy) = with_stack_for(&bytes, || decode::<T>(&bytes))
+    {
+        fragile
+            .check_sent(fragile_parts(&copy))
+            .map_err(RuleError::new)?;
+    }
+    Ok(bytes)
 }
 
-/// Like [`encode_message`], but also sorts flattened fields.
+/// Returns what a value has that the encoding may lose.
+fn fragile_parts(value: &impl Serialize) -> Fragile {
+    measure(value)
+        .map(|measured| measured.fragile)
+        .unwrap_or_default()
+}
+
+/// Like [`encode_message`], but also sorts flattened fields, and leaves the check of the fragile parts to the caller.
 pub(in crate::object) fn encode_sorted<T: Serialize + DeserializeOwned + Send>(
     value: &T,
-) -> Result<Vec<u8>, RuleError> {
+) -> Result<(Vec<u8>, Fragile), RuleError> {
     encode_in(value, Style::wholly_sorted)
 }
 
@@ -70,20 +87,20 @@ pub(in crate::object) fn encode_canonical(value: &impl Serialize) -> Result<Vec<
 fn encode_in<T: Serialize + DeserializeOwned + Send>(
     value: &T,
     style_of: fn(Form) -> Style,
-) -> Result<Vec<u8>, RuleError> {
+) -> Result<(Vec<u8>, Fragile), RuleError> {
     let (mut style, mut bytes) = (style_of(Form::Compact), Vec::new());
     if write(value, &style, &mut bytes).is_err() {
         // It is too deep to be sorted or compared, or cannot be encoded at all.
-        return deep_bytes(value);
+        return Ok((deep_bytes(value)?, fragile_parts(value)));
     }
     if style.depends_on_form() && needs_readable(value) {
         (style, bytes) = (style_of(Form::Readable), vec![READABLE]);
         write(value, &style, &mut bytes)?;
     }
     if style.has_marked() {
-        return Ok(flattened::sorted(&bytes));
+        bytes = flattened::sorted(&bytes);
     }
-    Ok(bytes)
+    Ok((bytes, style.fragile()))
 }
 
 /// Whether the readable encoding keeps more of a value than the compact one.

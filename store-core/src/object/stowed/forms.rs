@@ -53,13 +53,13 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
     /// Returns the value as this release would stow it. Only one pass renews the values within it, so the work is linear in their number.
     fn renewed(&self) -> Result<Self, DecodeError> {
         let (context, value) = (Context::within(self.bytes())?, self.get()?);
-        let (renewed, mut whole) = (Self::new(&value)?, Vec::new());
+        let (renewed, mut whole) = (Self::from_stored(&value)?, Vec::new());
         let encode = || match renewed.bytes() {
             [READABLE, ..] => readable::encode(&value, &mut whole),
             _ => messagepack::encode(&value, &mut whole),
         };
         if context.run(|| purpose::renewing(encode))? {
-            return Ok(Self::new(&read(&whole)?)?);
+            return Ok(Self::from_stored(&read(&whole)?)?);
         }
         Ok(renewed)
     }
@@ -113,6 +113,11 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
         if !is_foreign && !is_readable {
             return Err(ADVICE.into());
         }
-        Ok(Self::new(&value)?)
+        let stow = if is_foreign {
+            Self::new
+        } else {
+            Self::from_stored
+        };
+        Ok(stow(&value)?)
     }
 }

@@ -20,8 +20,8 @@ const ENVELOPE_BYTES: usize = 64 << 10;
 /// The leader applies the decoded command, and the caller gets the decoded reply or refusal, also if the caller leads. If one of them
 /// cannot be decoded, the call fails and changes nothing.
 ///
-/// A value that survives `serde_json` arrives unchanged. As in JSON, `Some(None)` arrives as `None`, so an `Option<Option<T>>` cannot say
-/// "clear this field". Use an enum for that.
+/// A value that survives `serde_json` arrives unchanged. A command or a reply fails if a `Some(None)` in it would arrive as `None`, so use
+/// an enum to say "clear this field".
 ///
 /// # Correctness
 /// A retry must serialize the same values as the first request, or it counts as another command. The order of a list counts, but that of a
@@ -58,6 +58,11 @@ pub struct CommandOptions {
     pub receipts_max: usize,
     /// Their total size in bytes. Each counts with its ID, its reply and 128 bytes. Default: 64 MiB.
     pub receipt_bytes_max: u64,
+    /// For this long after a command, a retry with an ID [from text](crate::RequestId) never runs twice. Default: 60 s.
+    ///
+    /// If receipts are evicted sooner, the leader remembers up to 3.6 million of their IDs, in 38 MB. Beyond that, and in the first window
+    /// of a new leader, it refuses such IDs as [unprotected](CommandError::Unprotected). So keep receipts for at least this long.
+    pub retry_window: Duration,
     /// Maximum size of an encoded command in bytes. Its changes must also fit into one transaction of the log. Default: 1 MiB.
     ///
     /// This limit and the next are lowered, with a warning, to what the log forwards: 64 KiB less than 4 MiB on PostgreSQL, or than 16 MiB
@@ -92,6 +97,7 @@ impl Default for CommandOptions {
             timeout: Duration::from_secs(10),
             receipts_max: 100_000,
             receipt_bytes_max: 64 << 20,
+            retry_window: Duration::from_mins(1),
             command_bytes_max: COMMAND_BYTES_MAX,
             reply_bytes_max: REPLY_BYTES_MAX,
         }
@@ -131,8 +137,8 @@ pub enum CommandError<E> {
     /// A retry is safe.
     #[error("the command was not applied: {0}")]
     Unavailable(String),
-    /// The command may have been applied, and may still be until the next election. A retry is safe only with the same ID, while the
-    /// receipt is kept. See [Unknown outcomes](crate#unknown-outcomes).
+    /// The command may have been applied, and may still be until the next election. A retry is safe only with the same ID.
+    /// See [Unknown outcomes](crate#unknown-outcomes).
     #[error("it is not known whether the command was applied: {0}")]
     Unknown(String),
     /// The command was applied, but this program cannot decode the reply, because another release has made it.
@@ -194,12 +200,28 @@ pub enum CommandError<E> {
         /// The limit.
         max: usize,
     },
-    /// Only from `send_since`: receipts from after the caller's version are gone. This member has `version`.
-    #[doc(hidden)]
+    /// An earlier call with this ID may have run the command, and its receipt may be gone.
     #[error(
-        "the receipt of an earlier attempt may be gone, so the command was not repeated; read the state before you send it again"
+        "the command may have run before, and its receipt is gone, so it was not repeated; read the state before you send it with a new ID"
     )]
-    ReceiptExpired { version: u64 },
+    ReceiptExpired {
+        /// The version of this member.
+        version: u64,
+    },
+    /// A command with this ID was applied or refused, and its receipt is gone.
+    #[error(
+        "a command with this request ID has already run, and its reply is gone, so it was not repeated; read the state"
+    )]
+    AlreadyRun,
+    /// The ID [may be a retry](crate::RequestId), and the leader no longer knows all IDs of the [window](CommandOptions::retry_window).
+    #[error(
+        "the command was not run, because it may have run before: the server no longer knows all recent request IDs. Only if the ID is new, \
+         send it with the header `statehouse-since: {version}`, or call `RequestId::assume_new`"
+    )]
+    Unprotected {
+        /// The version of this member.
+        version: u64,
+    },
 }
 
 impl<E: Refusal> CommandError<E> {
@@ -208,8 +230,10 @@ impl<E: Refusal> CommandError<E> {
     /// | error | status |
     /// |---|---|
     /// | `Refused` | [`Refusal::http_status`] |
-    /// | `IdReused`, `UnreadableRefusal` | 409 |
+    /// | `IdReused`, `AlreadyRun`, `UnreadableRefusal` | 409 |
+    /// | `ReceiptExpired` | 412 |
     /// | `TooLarge`, `OverLimit`, `ReplyTooLarge`, `ChangesTooLarge`, `TooManyChanges` | 413 |
+    /// | `Unprotected` | 428 |
     /// | `Failed`, `UnreadableReply` | 500 |
     /// | `Unavailable`, `Unknown` | 503 |
     /// | `OverQuota` | 507 |
@@ -217,8 +241,9 @@ impl<E: Refusal> CommandError<E> {
     pub fn http_status(&self) -> u16 {
         match self {
             Self::Refused(refusal) => refusal.http_status(),
-            Self::IdReused | Self::UnreadableRefusal { .. } => 409,
+            Self::IdReused | Self::AlreadyRun | Self::UnreadableRefusal { .. } => 409,
             Self::ReceiptExpired { .. } => 412,
+            Self::Unprotected { .. } => 428,
             Self::TooLarge { .. }
             | Self::OverLimit { .. }
             | Self::ReplyTooLarge { .. }

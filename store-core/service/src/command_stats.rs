@@ -29,7 +29,7 @@ pub struct CommandStats {
     pub failed: u64,
     /// Total number of calls that ended with [`CommandError::Unavailable`].
     pub unavailable: u64,
-    /// Total number of calls that ended with [`CommandError::Unknown`].
+    /// Total number of calls that ended with [`CommandError::Unknown`], [`CommandError::AlreadyRun`] or [`CommandError::Unprotected`].
     pub unknown: u64,
     /// Total number of calls that ended with [`CommandError::OverQuota`].
     pub over_quota: u64,
@@ -95,7 +95,9 @@ impl Call<'_> {
                 | Error::TooManyChanges { .. },
             ) => |stats| &mut stats.failed,
             Some(Error::Unavailable(_)) => |stats| &mut stats.unavailable,
-            Some(Error::Unknown(_)) => |stats| &mut stats.unknown,
+            Some(Error::Unknown(_) | Error::AlreadyRun | Error::Unprotected { .. }) => {
+                |stats| &mut stats.unknown
+            }
             Some(Error::OverQuota { .. }) => |stats| &mut stats.over_quota,
         });
     }

@@ -1,7 +1,7 @@
 //! The caller's side of a command: finds the leader, retries while that is safe, and waits until the result can be read here.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use proposer::{Cluster, ForwardError};
@@ -11,8 +11,10 @@ use tokio::time::timeout;
 use crate::command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, TypedCommand};
 use crate::command_stats::{CommandStats, Recorder};
 use crate::command_thread::CommandThread;
+use crate::evicted::Evicted;
 use crate::executor::Executor;
 use crate::fingerprint::is_repeated_by;
+use crate::first_use::FirstUse;
 use crate::message::{
     Answer, Decision, Excess, Outcome, Request, decode_value, encode, encode_value,
 };
@@ -70,8 +72,6 @@ struct Attempts {
     /// Whether one has ended that may have applied the command.
     is_in_doubt: bool,
     is_running: bool,
-    /// A version from before the earlier attempts of a remote client.
-    since: Option<Version>,
     last_problem: Option<String>,
 }
 
@@ -99,6 +99,7 @@ where
         }
         let executor = Arc::new(Executor {
             store: store.clone(),
+            evicted: Mutex::new(Evicted::new(options.retry_window)),
             options,
             thread: CommandThread::start(),
         });
@@ -117,8 +118,8 @@ where
 
     /// Applies a command **exactly once**. Returns when this member's store shows the changes.
     ///
-    /// Retries if the leader is lost. A later call with the same ID, on any member, returns the first reply or refusal and changes nothing,
-    /// as long as the receipt is [kept](CommandOptions::receipts_max). After that, the ID counts as new.
+    /// Retries if the leader is lost. A later call with the same ID, on any member, changes nothing. It returns the first reply or refusal, or
+    /// an error once the receipt is [gone](CommandOptions::receipts_max). [`RequestId`] has the time limit for an ID from text.
     ///
     /// # Errors
     /// See [`CommandError`].
@@ -130,18 +131,7 @@ where
         id: &RequestId,
         command: &C,
     ) -> Result<Committed<C::Reply>, CommandError<C::Error>> {
-        self.send_since(id, command, None).await
-    }
-
-    /// Like [`send`](Self::send), but runs the command only if all receipts from after the version `since` are kept.
-    #[doc(hidden)]
-    pub async fn send_since(
-        &self,
-        id: &RequestId,
-        command: &C,
-        since: Option<Version>,
-    ) -> Ended<C> {
-        self.call_and_record(Some(id.clone()), command, since).await
+        self.call_and_record(Some(id), command).await
     }
 
     /// Applies a command **at most once**, and stores no receipt. Returns when this member's store shows the changes.
@@ -157,7 +147,7 @@ where
         &self,
         command: &C,
     ) -> Result<Committed<C::Reply>, CommandError<C::Error>> {
-        self.call_and_record(None, command, None).await
+        self.call_and_record(None, command).await
     }
 
     /// Returns the options that are in effect.
@@ -171,27 +161,20 @@ where
     pub fn stats(&self) -> CommandStats {
         let store = &self.executor.store;
         let mut stats = self.recorder.stats().clone();
-        stats.oldest_receipt_age = Receipt::oldest_time(&store.view())
+        stats.oldest_receipt_age = store
+            .try_view()
+            .ok()
+            .and_then(|view| Receipt::oldest_time(&view))
             .map(|time| store.now().duration_since(time).unwrap_or_default());
         stats
     }
 
-    async fn call_and_record(
-        &self,
-        id: Option<RequestId>,
-        command: &C,
-        since: Option<Version>,
-    ) -> Ended<C> {
-        let (call, mut attempts) = (
-            self.recorder.begin(),
-            Attempts {
-                since,
-                ..Attempts::default()
-            },
-        );
-        let ended = self.run(id.clone(), command, &mut attempts).await;
+    async fn call_and_record(&self, id: Option<&RequestId>, command: &C) -> Ended<C> {
+        let call = self.recorder.begin();
+        let mut attempts = Attempts::default();
+        let ended = self.run(id.cloned(), command, &mut attempts).await;
         if let Some(cause) = ended.as_ref().err().and_then(CommandError::hidden_cause) {
-            let request = id.as_ref().map(RequestId::as_str);
+            let request = id.map(RequestId::as_str);
             tracing::warn!(request, cause, "a command has no usable result");
         }
         let is_in_doubt = attempts.is_in_doubt || attempts.is_running;
@@ -202,6 +185,7 @@ where
                     .to_owned(),
             ),
             error @ (CommandError::OverQuota { .. }
+            | CommandError::Unprotected { .. }
             | CommandError::ReplyTooLarge { .. }
             | CommandError::ChangesTooLarge { .. }
             | CommandError::TooManyChanges { .. })
@@ -228,8 +212,15 @@ where
             (bytes, COMMAND_BYTES_MAX) => return Err(CommandError::TooLarge { bytes }),
             (bytes, max) => return Err(CommandError::OverLimit { bytes, max }),
         }
-        let (limit, since) = (self.executor.options.timeout, 0);
-        let ended = timeout(limit, self.retry(Request { id, since, command }, attempts)).await;
+        let may_be_retry = id.as_ref().is_some_and(RequestId::may_be_retry);
+        let request = Request {
+            id,
+            since: 0,
+            may_be_retry,
+            command,
+        };
+        let limit = self.executor.options.timeout;
+        let ended = timeout(limit, self.retry(request, attempts)).await;
         ended.unwrap_or_else(|_| {
             let problem = attempts.last_problem.as_deref().unwrap_or("no answer");
             Err(CommandError::Unavailable(format!(
@@ -241,15 +232,14 @@ where
     async fn retry(&self, mut request: Request, attempts: &mut Attempts) -> Ended<C> {
         let store = &self.executor.store;
         loop {
-            if !attempts.is_in_doubt {
-                request.since = attempts
-                    .since
-                    .unwrap_or_else(|| store.view().version())
-                    .get();
-            }
+            let first_use = request.id.as_ref().map(RequestId::first_use);
+            request.since = first_use.map_or(0, |it| it.begin(store.view().version().get()));
             attempts.is_running = true;
             let answer = self.attempt(&request).await;
             attempts.is_running = false;
+            first_use
+                .filter(|_| !answer.may_have_run())
+                .inspect(|it| it.cancel());
             attempts.last_problem = Some(match answer {
                 Answer::Done {
                     outcome,
@@ -288,12 +278,17 @@ where
                     let what = "its receipt may be gone; read the state before you retry, and keep more receipts";
                     return Err(CommandError::Unknown(what.to_owned()));
                 }
-                Answer::Forgotten if attempts.since.is_some() => {
+                Answer::Forgotten if first_use.is_some_and(FirstUse::may_have_run) => {
                     let version = store.view().version().get();
                     return Err(CommandError::ReceiptExpired { version });
                 }
                 Answer::Forgotten => {
                     "this member is behind the oldest receipt; keep more receipts".to_owned()
+                }
+                Answer::AlreadyRun => return Err(CommandError::AlreadyRun),
+                Answer::Unprotected => {
+                    let version = store.view().version().get();
+                    return Err(CommandError::Unprotected { version });
                 }
                 Answer::Unknown(what) if request.id.is_none() => {
                     return Err(CommandError::Unknown(what));
@@ -334,7 +329,8 @@ where
             request.id.as_ref().ok_or(CommandError::IdReused)?,
         );
         let (receipt, epoch) = loop {
-            let view = store.view();
+            // A member that is being added may have forwarded the command.
+            let view = store.partial_view();
             if let Some(receipt) = Receipt::find(&view, id) {
                 break (receipt, view.epoch());
             }
@@ -359,7 +355,7 @@ where
         epoch: Epoch,
     ) -> Ended<C> {
         let store = &self.executor.store;
-        if store.view().version() < version {
+        if !store.try_view().is_ok_and(|view| view.version() >= version) {
             let reached = store.wait_for(version).await;
             reached.map_err(|closed| CommandError::Unknown(closed.to_string()))?;
         }
@@ -367,7 +363,7 @@ where
             Outcome::Refused(text) => {
                 // A leader of release 0.2.2 repeats only the text of a receipt, but this member's copy may have the value.
                 let value = refusal.or_else(|| {
-                    let receipt = Receipt::find(&store.view(), request.id.as_ref()?)?;
+                    let receipt = Receipt::find(&store.partial_view(), request.id.as_ref()?)?;
                     receipt
                         .refusal
                         .clone()

@@ -4,13 +4,14 @@
 //! have given up, and have read under another leader that nothing happened.
 
 use std::any::TypeId;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use proposer::{ClusterFuture, Handler, Term};
 use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version, WriteTx};
 
 use crate::command::{CommandOptions, TypedCommand};
 use crate::command_thread::CommandThread;
+use crate::evicted::Evicted;
 use crate::failure::{caught, text};
 use crate::fingerprint::{Fingerprint, Fingerprints};
 use crate::message::{Answer, Decision, Excess, Outcome, Request, decode_value};
@@ -25,6 +26,8 @@ pub(crate) struct Executor<C: TypedCommand> {
     pub(crate) options: CommandOptions,
     /// Runs the commands. A slow one would delay heartbeats on the log's thread, and reads on a worker of the program's runtime.
     pub(crate) thread: CommandThread,
+    /// Locked only within a transaction, so nothing waits for it.
+    pub(crate) evicted: Mutex<Evicted>,
 }
 
 impl<C: TypedCommand> Executor<C>
@@ -74,13 +77,25 @@ where
                     Err(Answer::IdReused)
                 }
                 Some(receipt) => Ok((receipt.decision(), Some(receipt.meta.version))),
-                None if !Receipt::are_kept_since(tx, request.since) => Err(Answer::Forgotten),
                 None => {
+                    Receipt::check_unused(
+                        tx,
+                        request,
+                        id,
+                        (term, tx.epoch()),
+                        &mut self.evicted(),
+                    )?;
                     let sorted =
                         Some(fingerprint.sorted).filter(|sorted| *sorted != fingerprint.stored);
                     let decision = apply(tx, sorted)?;
-                    let added =
-                        Receipt::add(tx, id, fingerprint.stored, decision.clone(), &self.options);
+                    let added = Receipt::add(
+                        tx,
+                        id,
+                        fingerprint.stored,
+                        decision.clone(),
+                        &self.options,
+                        &mut self.evicted(),
+                    );
                     is_trimmed = added.map_err(|error| Answer::Failed(text(&error)))?;
                     Ok((decision, None))
                 }
@@ -104,11 +119,21 @@ where
         }
     }
 
+    fn evicted(&self) -> MutexGuard<'_, Evicted> {
+        self.evicted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Deletes old receipts that did not fit beside a command.
     async fn trim(&self) {
-        let trimmed = self
-            .store
-            .update_async(|tx| Receipt::trim(tx, &self.options));
+        let trimmed = self.store.update_async(|tx| {
+            // Another leader may have evicted receipts since the command.
+            Receipt::catch_up(
+                tx,
+                (self.store.leading_term(), tx.epoch()),
+                &mut self.evicted(),
+            );
+            Receipt::trim(tx, &self.options, &mut self.evicted())
+        });
         if let Err(error) = trimmed.await {
             tracing::warn!("cannot delete an old receipt; the next command tries again: {error}");
         }

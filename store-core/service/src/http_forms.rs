@@ -8,6 +8,8 @@ pub const PATH: &str = "/requests/";
 pub const PATH_WITHOUT_ID: &str = "/requests";
 /// The header with a version from before the first attempt that may have applied a command.
 pub const SINCE: &str = "statehouse-since";
+/// With this header, [`SINCE`] covers only the attempts that the client knows of, because its ID may be a retry.
+pub const MAYBE_RETRY: &str = "statehouse-maybe-retry";
 /// The value of [`SINCE`] with which a client asks for a version. No release runs such a request.
 pub const ASK: &str = "ask";
 /// The code of a malformed request. Release 0.2.13 answers [`ASK`] with it.

@@ -64,6 +64,8 @@ mod clock;
 mod leading;
 mod shutdown;
 
+mod first_use;
+
 mod request_id;
 
 mod store_refusal;
@@ -78,6 +80,8 @@ mod message;
 
 mod objects_within;
 mod result;
+
+mod evicted;
 
 mod receipt;
 
@@ -111,6 +115,8 @@ pub use comparison::compare_members;
 pub use comparison::tracked::{ReachedState, TrackedState};
 pub use expiry::{expire, expire_with_grace};
 pub use failure::Failure;
+#[doc(hidden)]
+pub use first_use::FirstUse;
 pub use leading::while_leading;
 pub use proposer::Term;
 pub use receipt::Receipt;

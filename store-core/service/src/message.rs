@@ -12,8 +12,11 @@ use crate::request_id::RequestId;
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Request {
     pub(crate) id: Option<RequestId>,
-    /// No attempt of this call has committed at or before this version.
+    /// No attempt that the caller knows of has committed at or before this version.
     pub(crate) since: u64,
+    /// Whether there may be earlier attempts that the caller does not know of.
+    #[serde(default)]
+    pub(crate) may_be_retry: bool,
     #[serde(with = "serde_bytes")]
     pub(crate) command: Vec<u8>,
 }
@@ -49,6 +52,10 @@ pub(crate) enum Answer {
     Retry(String),
     /// Not applied, because receipts from after `since` are gone.
     Forgotten,
+    /// Only with `may_be_retry`: not applied, because the ID has had a receipt.
+    AlreadyRun,
+    /// Only with `may_be_retry`: not applied, because the leader does not know all IDs of the retry window.
+    Unprotected,
     Unknown(String),
     /// Not applied, because the state would grow beyond its quota.
     #[serde(skip)]
@@ -92,6 +99,14 @@ struct QuotaNote {
 }
 
 impl Answer {
+    /// Whether this or an earlier attempt with the ID may have left a receipt.
+    pub(crate) const fn may_have_run(&self) -> bool {
+        matches!(
+            self,
+            Self::Done { .. } | Self::IdReused | Self::AlreadyRun | Self::Unknown(_)
+        )
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         let (known, note) = match *self {
             Self::OverQuota { size, quota } => {

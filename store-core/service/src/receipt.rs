@@ -13,8 +13,9 @@ use serde_bytes::ByteBuf;
 use store_core::{Kind, Meta, Object, Query, Read, Schema, WriteError, WriteTx};
 
 use crate::command::{CommandOptions, REPLY_BYTES_MAX};
+use crate::evicted::{Evicted, Leadership, Past};
 use crate::fingerprint::Fingerprint;
-use crate::message::{Decision, Outcome};
+use crate::message::{Answer, Decision, Outcome, Request};
 use crate::request_id::RequestId;
 use crate::result::Notes;
 
@@ -71,14 +72,45 @@ impl Receipt {
         Self::oldest(state)?.meta.created
     }
 
-    /// Whether all receipts that committed after `version` are still there.
-    pub(crate) fn are_kept_since<S: Schema>(tx: &WriteTx<'_, S>, version: u64) -> bool
+    /// Checks that the command of an ID without a receipt has not run before. Returns the answer if it has, or may have.
+    pub(crate) fn check_unused<S: Schema>(
+        tx: &WriteTx<'_, S>,
+        request: &Request,
+        id: &RequestId,
+        leadership: Leadership,
+        evicted: &mut Evicted,
+    ) -> Result<(), Answer>
     where
         Self: Kind<S>,
     {
-        Self::oldest(tx).is_none_or(|oldest| {
-            oldest.offset == 0 || oldest.meta.version.get() <= version.saturating_add(1)
-        })
+        let Some(oldest) = Self::catch_up(tx, leadership, evicted) else {
+            return Ok(());
+        };
+        let are_kept =
+            oldest.offset == 0 || oldest.meta.version.get() <= request.since.saturating_add(1);
+        match request
+            .may_be_retry
+            .then(|| evicted.past_of(id.as_str(), tx.now()))
+        {
+            Some(Past::Used) => Err(Answer::AlreadyRun),
+            Some(Past::Unknown) => Err(Answer::Unprotected),
+            _ if !are_kept => Err(Answer::Forgotten),
+            _ => Ok(()),
+        }
+    }
+
+    /// Brings the memory of evicted IDs in line with the table, and returns the oldest receipt. It must precede [`Receipt::trim`].
+    pub(crate) fn catch_up<S: Schema>(
+        tx: &WriteTx<'_, S>,
+        leadership: Leadership,
+        evicted: &mut Evicted,
+    ) -> Option<Arc<Self>>
+    where
+        Self: Kind<S>,
+    {
+        let oldest = Self::oldest(tx)?;
+        evicted.catch_up(leadership, (oldest.offset, oldest.time()), tx.now());
+        Some(oldest)
     }
 
     /// Adds a receipt, and [trims](Self::trim) the table.
@@ -88,6 +120,7 @@ impl Receipt {
         command: Fingerprint,
         (outcome, refusal): Decision,
         limits: &CommandOptions,
+        evicted: &mut Evicted,
     ) -> Result<bool, WriteError>
     where
         Self: Kind<S>,
@@ -102,13 +135,14 @@ impl Receipt {
             refusal,
             meta,
         })?;
-        Self::trim(tx, limits)
+        Self::trim(tx, limits, evicted)
     }
 
     /// Deletes some of the receipts beyond the limits, but never the newest. Returns false if the transaction has no room for the next.
     pub(crate) fn trim<S: Schema>(
         tx: &mut WriteTx<'_, S>,
         limits: &CommandOptions,
+        evicted: &mut Evicted,
     ) -> Result<bool, WriteError>
     where
         Self: Kind<S>,
@@ -130,6 +164,7 @@ impl Receipt {
                 return Ok(false);
             }
             tx.delete::<Self>(&oldest.offset)?;
+            evicted.add(&oldest.id, oldest.end(), oldest.time(), tx.now());
             deleted += oldest.end() - oldest.offset;
         }
         Ok(true)
@@ -157,6 +192,10 @@ impl Receipt {
         // The size is an estimate, so leave a margin.
         let bytes = self.end() - self.offset + (tx.bytes() + OVERHEAD_BYTES) as u64;
         tx.changes().is_empty() || tx.bytes_max().is_none_or(|max| bytes <= max as u64)
+    }
+
+    fn time(&self) -> SystemTime {
+        self.meta.created.unwrap_or(SystemTime::UNIX_EPOCH)
     }
 
     /// Returns the offset of the next receipt.

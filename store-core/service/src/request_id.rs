@@ -1,9 +1,13 @@
 //! The ID by which a cluster recognizes a repeated command.
 
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::str::FromStr;
+use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::first_use::FirstUse;
 
 /// Room for a UUID after the name of a client.
 const BYTES_MAX: usize = 128;
@@ -11,9 +15,18 @@ const BYTES_MAX: usize = 128;
 /// The idempotency key of a request: any text of 1 to 128 bytes.
 ///
 /// All clients share one namespace of IDs. If they do not trust each other, prefix each ID with the client's name.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+///
+/// An ID and its clones remember the version of their first use, so a retry with them never runs twice, however late it is. An ID that
+/// was parsed or deserialized may already be a retry. Its earlier uses count only within the
+/// [retry window](crate::CommandOptions::retry_window). Two IDs are equal if their texts are.
+#[derive(Clone, Deserialize)]
 #[serde(try_from = "String")]
-pub struct RequestId(String);
+pub struct RequestId {
+    text: String,
+    first_use: Arc<FirstUse>,
+    /// Whether the text may have been used before this value was made.
+    may_be_retry: bool,
+}
 
 /// A text is not a [`RequestId`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,13 +42,81 @@ impl RequestId {
     pub fn random() -> Self {
         let mut bytes = [0; 16];
         getrandom::fill(&mut bytes).expect("the operating system provides random numbers");
-        Self(format!("{:032x}", u128::from_le_bytes(bytes)))
+        Self::of(format!("{:032x}", u128::from_le_bytes(bytes))).assume_new()
+    }
+
+    /// Promises that no command has had this text yet, as for a [random](Self::random) ID. The leader then never refuses the ID as
+    /// [unprotected](crate::CommandError::Unprotected). Do not call it for a retry, which could then run twice.
+    #[must_use]
+    pub const fn assume_new(mut self) -> Self {
+        self.may_be_retry = false;
+        self
     }
 
     /// Returns the text.
     #[must_use]
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.text
+    }
+
+    /// For `store-inspect`: returns the same text with a version from before a remote client's first attempt.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn used_since(&self, version: u64, may_be_retry: bool) -> Self {
+        let id = Self {
+            may_be_retry,
+            ..Self::of(self.text.clone())
+        };
+        id.first_use.begin(version);
+        id
+    }
+
+    /// For `store-client`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn first_use(&self) -> &FirstUse {
+        &self.first_use
+    }
+
+    /// For `store-client`.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn may_be_retry(&self) -> bool {
+        self.may_be_retry
+    }
+
+    fn of(text: String) -> Self {
+        Self {
+            text,
+            first_use: Arc::default(),
+            may_be_retry: true,
+        }
+    }
+}
+
+impl PartialEq for RequestId {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for RequestId {}
+
+impl Hash for RequestId {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
+    }
+}
+
+impl Serialize for RequestId {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(&self.text)
+    }
+}
+
+impl fmt::Debug for RequestId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("RequestId").field(&self.text).finish()
     }
 }
 
@@ -44,7 +125,7 @@ impl TryFrom<String> for RequestId {
 
     fn try_from(text: String) -> Result<Self, InvalidRequestId> {
         match text.len() {
-            1..=BYTES_MAX => Ok(Self(text)),
+            1..=BYTES_MAX => Ok(Self::of(text)),
             bytes => Err(InvalidRequestId(bytes)),
         }
     }
@@ -60,6 +141,6 @@ impl FromStr for RequestId {
 
 impl fmt::Display for RequestId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        self.text.fmt(f)
     }
 }

@@ -132,9 +132,10 @@ fn call_error(error: CommandError<String>) -> CallError {
         }
         CommandError::Failed { cause } => CallError::Failed(cause),
         CommandError::Unavailable(what) => CallError::Unavailable(what),
-        error @ (CommandError::OverQuota { .. } | CommandError::ReceiptExpired { .. }) => {
-            CallError::Unavailable(error.to_string())
-        }
+        error @ CommandError::OverQuota { .. } => CallError::Unavailable(error.to_string()),
+        error @ (CommandError::ReceiptExpired { .. }
+        | CommandError::AlreadyRun
+        | CommandError::Unprotected { .. }) => CallError::Unknown(error.to_string()),
         CommandError::Unknown(what) => CallError::Unknown(what),
         CommandError::UnreadableReply { cause } => CallError::Unreadable(cause),
     }

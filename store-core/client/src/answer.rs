@@ -20,6 +20,8 @@ const REJECTIONS: [u16; 17] = [
     301, 302, 307, 308, 400, 401, 403, 404, 405, 406, 407, 411, 413, 414, 415, 422, 431,
 ];
 const TOO_MANY_REQUESTS: u16 = 429;
+/// The statuses with which a gateway reports a timeout, or a server that it cannot use.
+const GATEWAY_FAILURES: [u16; 3] = [408, 502, 504];
 
 /// The problem details of another server, such as a gateway. RFC 9457 requires no member.
 #[derive(Deserialize)]
@@ -137,9 +139,13 @@ impl Client {
             None::<Box<Problem<_>>>,
             phrase.unwrap_or("unknown").to_owned(),
         );
+        let is_of_gateway = GATEWAY_FAILURES.contains(&status);
         match &*kind {
             PROBLEM => {
-                let body = self.read_body(response).await?;
+                let body = match self.read_body(response).await {
+                    Err(_) if is_of_gateway => Vec::new(),
+                    body => body?,
+                };
                 problem = serde_json::from_slice(&body).ok();
                 let foreign = serde_json::from_slice::<ForeignProblem>(&body).ok();
                 detail = foreign
@@ -157,6 +163,9 @@ impl Client {
             }
             _ => {}
         }
+        let code = problem.as_ref().map(|it| printable(&it.code));
+        // A gateway's problem may have members with our names. The service has such a status only if a command's refusal chooses it.
+        problem.take_if(|it| is_of_gateway && !it.is_refusal());
         let is_rejected = REJECTIONS.contains(&status);
         let prospect = match (status, &problem) {
             (503, _) => Prospect::Waiting,
@@ -167,7 +176,6 @@ impl Client {
             (_, None) if !is_rejected => Prospect::Waiting,
             _ => Prospect::AnotherServer,
         };
-        let code = problem.as_ref().map(|it| printable(&it.code));
         let detail = printable(&detail);
         Err(Failed {
             error: ClientError::Status {

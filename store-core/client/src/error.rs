@@ -59,7 +59,7 @@ impl ClientError {
 
     pub(crate) fn undecodable(what: &str, cause: impl fmt::Display) -> Self {
         Self::Undecodable(printable(&format!(
-            "cannot decode {what}: {cause}; check that the client's types fit the server's release"
+            "cannot decode {what}: {cause}; check that the client's types fit the server's release, and that serde can read them from JSON"
         )))
     }
 }

@@ -12,6 +12,10 @@ pub const SINCE: &str = "statehouse-since";
 pub const ASK: &str = "ask";
 /// The code of a malformed request. Release 0.2.13 answers [`ASK`] with it.
 pub const BAD_REQUEST: &str = "bad-request";
+/// The code of a command's refusal.
+pub const REFUSED: &str = "refused";
+/// The code of a refusal of which only the text is known.
+pub const UNREADABLE_REFUSAL: &str = "unreadable-refusal";
 /// The media type of a [`Problem`].
 pub const PROBLEM: &str = "application/problem+json";
 
@@ -42,6 +46,16 @@ pub struct Problem<R> {
     /// A newer value for [`SINCE`], if the client's value is too old.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
+}
+
+impl<R> Problem<R> {
+    /// Whether a command has refused the request. The program chooses the status of such a problem.
+    pub fn is_refusal(&self) -> bool {
+        matches!(
+            (&*self.code, self.outcome),
+            (REFUSED, Some(Outcome::Refused)) | (UNREADABLE_REFUSAL, Some(Outcome::NotApplied))
+        )
+    }
 }
 
 /// What one request has done with its command.

@@ -129,6 +129,39 @@ async fn an_error_says_what_has_become_of_the_command() {
         .unwrap();
 }
 
+/// A member `code` made the problem of a gateway pass for the service's own rejection.
+#[tokio::test]
+async fn the_failure_of_a_gateway_is_retried_whatever_its_body_has() {
+    let with = |status, members: &str| {
+        let body = format!(r#"{{"title":"","status":{status},"detail":"no upstream",{members}}}"#);
+        (status, "application/problem+json", body)
+    };
+    for failure in [
+        with(502, r#""code":"UPSTREAM_DOWN""#),
+        with(504, r#""code":"UPSTREAM_DOWN""#),
+        with(502, r#""code":"x","outcome":"error""#),
+        with(502, r#""code":"x","outcome":"refused""#),
+        with(502, &format!(r#""code":"{}""#, "x".repeat(200))),
+    ] {
+        let before = async |answer| {
+            let port = scripted(vec![failure.clone(), answer]).await;
+            client_with(&[port], |it| it.reply_bytes_max = 200)
+        };
+        let client = before(json(r#"{"value":7,"position":"2@1"}"#)).await;
+        client.send(&RequestId::random(), &Ping).await.unwrap();
+        before(events("")).await.mirror::<u8>("/").await.unwrap();
+        let client = before(json(r#"{"objects":[3],"next":null}"#)).await;
+        assert_eq!(client.list::<u8>("/").next().await, Some(Ok(3)));
+    }
+    let refusal = with(
+        502,
+        r#""code":"refused","outcome":"refused","refusal":null"#,
+    );
+    let client = client(scripted(vec![refusal]).await);
+    let refused = client.send(&RequestId::random(), &Ping).await;
+    assert_eq!(refused, Err(store_client::SendError::Refused(())));
+}
+
 #[tokio::test]
 async fn a_server_of_the_previous_release_refuses_the_question_for_a_version() {
     let body = r#"{"title":"","status":400,"detail":"must be a version","code":"bad-request"}"#;

@@ -2,6 +2,7 @@
 //!
 //! Their unique indexes accept duplicates, so that [`flaws`] can list all of them.
 
+mod excerpt;
 mod inspected;
 
 use std::any::Any;
@@ -10,6 +11,7 @@ use std::sync::Arc;
 
 use proposer::{DecodeError, LogPosition, Replica, RestoreError};
 
+pub use self::excerpt::excerpt;
 pub use self::inspected::{dropped_from_first_backup, load_inspected, open_inspected};
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;

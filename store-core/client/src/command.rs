@@ -12,12 +12,11 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use store_core::{Committed, Position};
 use store_service::http_forms::{ASK, BAD_REQUEST, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
-use store_service::{RequestId, TypedCommand};
+use store_service::{RequestId, TypedCommand, check_finite};
 
 use crate::answer::{JSON, Prospect};
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::finite::to_json;
 use crate::retry::Retry;
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
@@ -99,7 +98,8 @@ impl Client {
         id: Option<&RequestId>,
         command: &C,
     ) -> Result<Committed<C::Reply>, SendError<C::Refusal>> {
-        let json = to_json(command).map_err(|error| {
+        let json = check_finite(command).and_then(|()| serde_json::to_vec(command));
+        let json = json.map_err(|error| {
             SendError::NotApplied(ClientError::Invalid(format!(
                 "it has no JSON form: {error}"
             )))

@@ -16,7 +16,6 @@
 
 // Each module imports only those before it.
 mod error;
-mod finite;
 
 mod client;
 

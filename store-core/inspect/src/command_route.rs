@@ -1,18 +1,18 @@
 //! Commands over HTTP, in the form that `store-client` sends.
 
-use axum::extract::rejection::{JsonRejection, PathRejection};
-use axum::extract::{DefaultBodyLimit, Path};
+use axum::Router;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, Request};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, on, post};
-use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 use store_core::{Committed, Kind, Version};
-use store_service::http_forms::{ASK, BAD_REQUEST, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
+use store_service::http_forms::{ASK, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
 use store_service::{CommandOptions, Commands, Receipt, RequestId, TypedCommand, latest_version};
 
-use crate::error::{COMMAND_TOO_LARGE, HttpError, UNREADABLE_REPLY, negotiate, wants_json};
-use crate::output;
+use crate::error::{HttpError, UNREADABLE_REPLY, negotiate, wants_json};
+use crate::{command_body, json, output};
 
 /// The body may be this many times as large as the encoded command. In a JSON list, a byte takes up to four.
 const JSON_FACTOR: usize = 4;
@@ -31,18 +31,17 @@ where
     let max = body_bytes_max(commands.options());
     let handler = move |path: Result<Path<Parameters>, PathRejection>,
                         headers: HeaderMap,
-                        body: Result<Json<C>, JsonRejection>| async move {
-        let error = match (path, body) {
+                        request: Request| async move {
+        let error = match (path, command_body::read(request, max).await) {
             (Ok(path), Ok(command)) => {
                 return serve_command(&commands, &path.request_id, &command, &headers).await;
             }
             (Err(rejection), _) => HttpError::bad_request(rejection.body_text()),
-            (_, Err(rejection)) => bad_body(&rejection, max),
+            (_, Err(error)) => error,
         };
         negotiate(error.into_response(), wants_json(&headers))
     };
-    let route =
-        on(MethodFilter::POST.or(MethodFilter::PUT), handler).layer(DefaultBodyLimit::max(max));
+    let route = on(MethodFilter::POST.or(MethodFilter::PUT), handler);
     Router::new().route(&format!("{PATH}{{request_id}}"), route)
 }
 
@@ -72,19 +71,13 @@ where
     Receipt: Kind<C::Schema>,
 {
     let max = body_bytes_max(commands.options());
-    let handler = move |headers: HeaderMap, body: Result<Json<C>, JsonRejection>| async move {
-        match body {
+    let handler = move |headers: HeaderMap, request: Request| async move {
+        match command_body::read(request, max).await {
             Ok(command) => serve_command_without_id(&commands, &command, &headers).await,
-            Err(rejection) => negotiate(
-                bad_body(&rejection, max).into_response(),
-                wants_json(&headers),
-            ),
+            Err(error) => negotiate(error.into_response(), wants_json(&headers)),
         }
     };
-    Router::new().route(
-        PATH_WITHOUT_ID,
-        post(handler).layer(DefaultBodyLimit::max(max)),
-    )
+    Router::new().route(PATH_WITHOUT_ID, post(handler))
 }
 
 /// Like [`serve_command`], for your own handler of `POST …/requests`.
@@ -115,24 +108,13 @@ fn since(headers: &HeaderMap) -> Result<Option<Version>, HttpError> {
     Ok(Some(Version::new(version)))
 }
 
-fn bad_body(rejection: &JsonRejection, max: usize) -> HttpError {
-    match rejection.status() {
-        status @ StatusCode::PAYLOAD_TOO_LARGE => HttpError::coded(
-            status,
-            COMMAND_TOO_LARGE,
-            format!("the command has more than {max} bytes of JSON; split it"),
-        ),
-        status => HttpError::coded(status, BAD_REQUEST, rejection.body_text()),
-    }
-}
-
 fn reply(done: Committed<impl Serialize>) -> Result<Response, HttpError> {
     let position = done.position().to_string();
     let value = done.value;
-    json_reply(serde_json::to_vec(&Reply { value, position }))
+    json_reply(json::to_string(&Reply { value, position }))
 }
 
-fn json_reply(json: serde_json::Result<Vec<u8>>) -> Result<Response, HttpError> {
+fn json_reply(json: serde_json::Result<String>) -> Result<Response, HttpError> {
     let json = json.map_err(|error| {
         let text = "the command was applied, but its reply has no JSON form";
         tracing::warn!("{text}: {error}");

@@ -8,10 +8,14 @@ use axum::http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, VARY, X_CONTENT_T
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::RawValue;
 use store_core::{PageError, Version, ViewError};
-use store_service::http_forms::{BAD_REQUEST, Outcome, PROBLEM, Problem, SINCE};
+use store_service::http_forms::{
+    BAD_REQUEST, Outcome, PROBLEM, Problem, REFUSED, SINCE, UNREADABLE_REFUSAL,
+};
 use store_service::{COMMAND_BYTES_MAX, CommandError, InvalidRequestId, Refusal};
+
+use crate::json;
 
 /// The codes that several errors share. Clients match on all codes, so none may change.
 pub(crate) const COMMAND_TOO_LARGE: &str = "command-too-large";
@@ -160,8 +164,10 @@ impl<E: Refusal> From<CommandError<E>> for HttpError {
             excess
         };
         match error {
-            Cause::Refused(ref refusal) if let Ok(json) = to_raw_value(refusal) => {
-                let mut refused = shown("refused", Refused);
+            Cause::Refused(ref refusal)
+                if let Ok(json) = json::to_string(refusal).and_then(RawValue::from_string) =>
+            {
+                let mut refused = shown(REFUSED, Refused);
                 refused.problem.refusal = Some(json);
                 refused
             }
@@ -171,7 +177,7 @@ impl<E: Refusal> From<CommandError<E>> for HttpError {
                 expired
             }
             Cause::Refused(_) | Cause::UnreadableRefusal { .. } => {
-                shown("unreadable-refusal", NotApplied)
+                shown(UNREADABLE_REFUSAL, NotApplied)
             }
             Cause::UnreadableReply { .. } => shown(UNREADABLE_REPLY, Applied),
             Cause::IdReused => shown("id-reused", NotApplied),

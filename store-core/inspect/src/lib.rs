@@ -22,6 +22,8 @@
 //! - `store-core/inspect/page/mirror.js`
 //! - `store-core/statehouse/README.md`
 
+mod json;
+
 mod error;
 
 mod encoders;
@@ -37,6 +39,8 @@ mod changes;
 mod mirror;
 mod page;
 mod query;
+
+mod command_body;
 
 mod command_route;
 mod feed;

@@ -59,6 +59,7 @@ pub mod operator {}
 
 mod failure;
 mod fingerprint;
+mod finite;
 
 mod clock;
 mod leading;
@@ -111,6 +112,8 @@ pub use comparison::compare_members;
 pub use comparison::tracked::{ReachedState, TrackedState};
 pub use expiry::{expire, expire_with_grace};
 pub use failure::Failure;
+#[doc(hidden)]
+pub use finite::check_finite;
 pub use leading::while_leading;
 pub use proposer::Term;
 pub use receipt::Receipt;

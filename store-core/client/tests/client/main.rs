@@ -1,6 +1,7 @@
 //! The client, against the library's routes and against scripted servers.
 
 mod answers;
+mod bodies;
 mod commands;
 mod faults;
 mod mirrors;

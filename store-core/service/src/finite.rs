@@ -1,12 +1,19 @@
 //! Finds the numbers that JSON cannot represent. `serde_json` writes them as `null`, which an `Option` would read as `None`.
 
+use serde::de::value::Error;
 use serde::ser::{self, Error as _, Serialize, Serializer};
-use serde_json::{Error, Result};
 
-/// Returns the JSON of a value, unless that would lose an infinite number or a NaN.
-pub(crate) fn to_json(value: &impl Serialize) -> Result<Vec<u8>> {
-    value.serialize(Check)?;
-    serde_json::to_vec(value)
+type Result<T> = std::result::Result<T, Error>;
+
+/// For `store-client` and `store-inspect`: checks that the JSON of a value loses no number.
+///
+/// # Errors
+/// If the value has an infinite number or a NaN, or cannot be serialized.
+#[doc(hidden)]
+pub fn check_finite<E: ser::Error>(
+    value: &(impl Serialize + ?Sized),
+) -> std::result::Result<(), E> {
+    value.serialize(Check).map_err(E::custom)
 }
 
 struct Check;

@@ -1,0 +1,115 @@
+//! Commands and replies that JSON or the route cannot take.
+
+use serde::{Deserialize, Serialize};
+use statehouse::inspect::{command_route, command_route_without_id};
+use statehouse::prelude::*;
+use statehouse::service::Refusal;
+use store_client::{ClientError, SendError};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+use crate::service::{Tables, assert_has, client, listen, soon, store};
+
+#[derive(Serialize, Deserialize)]
+enum Ask {
+    Invert(f64),
+    RefuseWithInverse(f64),
+    Flag(bool),
+    Note(String),
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
+#[error("the limit is {0:?}")]
+struct Limit(Option<f64>);
+
+impl Refusal for Limit {}
+
+impl TypedCommand for Ask {
+    type Schema = Tables;
+    type Reply = Option<f64>;
+    type Error = Limit;
+
+    fn execute(&self, _: &mut WriteTx<'_, Tables>) -> Result<Option<f64>, ExecuteError<Limit>> {
+        match self {
+            Self::Invert(number) => Ok(Some(number.recip())),
+            Self::RefuseWithInverse(number) => Err(Limit(Some(number.recip())).into()),
+            Self::Flag(_) | Self::Note(_) => Ok(None),
+        }
+    }
+}
+
+async fn serve() -> u16 {
+    let commands = Commands::<Ask>::new(&store());
+    listen(command_route(commands.clone()).merge(command_route_without_id(commands))).await
+}
+
+/// Sends the whole body before it reads the answer, as simple clients do.
+async fn post(port: u16, path: &str, body: &str) -> String {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+    let request = format!(
+        "POST {path} HTTP/1.1\r\nhost: test\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    soon(stream.write_all(request.as_bytes())).await.unwrap();
+    let mut answer = String::new();
+    soon(stream.read_to_string(&mut answer)).await.unwrap();
+    answer
+}
+
+/// Both arrived as `None`.
+#[tokio::test]
+async fn an_infinite_number_in_a_reply_or_a_refusal_is_an_error() {
+    let client = client(serve().await);
+    let send = async |command| client.send(&RequestId::random(), &command).await;
+    assert_eq!(send(Ask::Invert(2.0)).await.unwrap().value, Some(0.5));
+    assert_eq!(send(Ask::Flag(true)).await.unwrap().value, None);
+    let reply = send(Ask::Invert(0.0)).await;
+    assert!(
+        matches!(reply, Err(SendError::UnreadableReply(_))),
+        "{reply:?}"
+    );
+    let refused = send(Ask::RefuseWithInverse(2.0)).await;
+    assert_eq!(refused, Err(SendError::Refused(Limit(Some(0.5)))));
+    let refused = send(Ask::RefuseWithInverse(0.0)).await.unwrap_err();
+    assert_has(&refused, "not applied");
+    assert_has(&refused, "the limit is Some(inf)");
+}
+
+/// The server reset the connection, so the outcome was sometimes unknown.
+#[tokio::test]
+async fn a_command_far_above_the_limit_gets_its_refusal() {
+    let (port, note) = (serve().await, "x".repeat(20 << 20));
+    for path in ["/requests", "/requests/a"] {
+        let answer = post(port, path, &format!(r#"{{"Note":"{note}"}}"#)).await;
+        assert_has(&answer, "413 Payload Too Large");
+    }
+    let sent = client(port)
+        .send(&RequestId::random(), &Ask::Note(note))
+        .await;
+    assert!(
+        matches!(
+            sent,
+            Err(SendError::NotApplied(ClientError::Status {
+                status: 413,
+                ..
+            }))
+        ),
+        "{sent:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_command_may_begin_with_a_byte_order_mark() {
+    let answer = post(serve().await, "/requests", "\u{feff}{\"Flag\":true}").await;
+    assert_has(&answer, "200 OK");
+}
+
+/// The answer had the whole text.
+#[tokio::test]
+async fn the_error_of_a_malformed_command_quotes_little() {
+    let body = format!(r#"{{"Flag":"{}"}}"#, "é".repeat(3 << 19));
+    let answer = post(serve().await, "/requests", &body).await;
+    assert!(answer.len() < 1_000, "{}", answer.len());
+    assert_has(&answer, "Flag: invalid type: string");
+    assert_has(&answer, "expected a boolean at line 1 column");
+}

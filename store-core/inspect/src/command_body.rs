@@ -1,0 +1,62 @@
+//! Reads the body of a request as a command, within a limit.
+
+use std::time::Duration;
+
+use axum::Json;
+use axum::body::{Body, BodyDataStream, Bytes};
+use axum::extract::{DefaultBodyLimit, FromRequest as _, Request};
+use axum::http::StatusCode;
+use futures_util::StreamExt as _;
+use serde::de::DeserializeOwned;
+use store_core::offline::excerpt;
+use store_service::http_forms::BAD_REQUEST;
+use tokio::time::timeout;
+
+use crate::error::{COMMAND_TOO_LARGE, HttpError};
+
+/// Some editors write it, and RFC 8259 lets a parser ignore it.
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+/// The rest of a refused body is discarded for this long, as in nginx.
+const LINGER_TIME: Duration = Duration::from_secs(30);
+
+/// Reads a command of at most `max` bytes of JSON.
+pub(crate) async fn read<C: DeserializeOwned>(
+    request: Request,
+    max: usize,
+) -> Result<C, HttpError> {
+    let (head, body) = request.into_parts();
+    let mut request = Request::from_parts(head, collect(body, max).await?.into());
+    DefaultBodyLimit::disable().apply(&mut request);
+    match Json::from_request(request, &()).await {
+        Ok(Json(command)) => Ok(command),
+        Err(rejection) => Err(HttpError::coded(
+            rejection.status(),
+            BAD_REQUEST,
+            excerpt(&rejection.body_text()),
+        )),
+    }
+}
+
+async fn collect(body: Body, max: usize) -> Result<Bytes, HttpError> {
+    let (mut pieces, mut json) = (body.into_data_stream(), Vec::new());
+    while let Some(piece) = pieces.next().await {
+        let piece = piece
+            .map_err(|error| HttpError::bad_request(format!("cannot read the command: {error}")))?;
+        if json.len() + piece.len() > max {
+            tokio::spawn(timeout(LINGER_TIME, discard(pieces)));
+            return Err(HttpError::coded(
+                StatusCode::PAYLOAD_TOO_LARGE,
+                COMMAND_TOO_LARGE,
+                format!("the command has more than {max} bytes of JSON; split it"),
+            ));
+        }
+        json.extend_from_slice(&piece);
+    }
+    let json = Bytes::from(json);
+    Ok(json.slice_ref(json.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&json)))
+}
+
+/// Closing a connection with unread bytes resets it. The client could then lose the refusal, and not know whether its command has run.
+async fn discard(mut rest: BodyDataStream) {
+    while let Some(Ok(_)) = rest.next().await {}
+}

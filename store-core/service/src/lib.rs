@@ -59,6 +59,7 @@ pub mod operator {}
 
 mod failure;
 mod fingerprint;
+mod finite;
 
 mod clock;
 mod leading;
@@ -117,6 +118,7 @@ pub use expiry::{expire, expire_with_grace};
 pub use failure::Failure;
 #[doc(hidden)]
 pub use first_use::FirstUse;
+pub use finite::check_finite;
 pub use leading::while_leading;
 pub use proposer::Term;
 pub use receipt::Receipt;

@@ -169,7 +169,7 @@ fn socket(c: &mut Criterion) {
 
 /// Starts a server in a directory, and connects to it.
 async fn serve(directory: &Path) -> Client {
-    let journal = Journal::open(directory.join("state"), JournalOptions::default())
+    let journal = Journal::open_or_create(directory.join("state"), JournalOptions::default())
         .expect("the directory is new");
     let store = Store::<Orchestration>::new(journal).expect("there is nothing to read");
     let socket = directory.join("socket");

@@ -99,7 +99,10 @@ fn listen(store: &Cluster, listener: &TcpListener) {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let store = Cluster::new(Journal::open("scheduler-state", JournalOptions::default())?)?;
+    let store = Cluster::new(Journal::open_or_create(
+        "scheduler-state",
+        JournalOptions::default(),
+    )?)?;
     let (api, listener) = (store.clone(), TcpListener::bind("127.0.0.1:8080")?);
     std::thread::spawn(move || listen(&api, &listener));
     Err(assign_jobs(&store).into())
@@ -128,7 +131,7 @@ mod tests {
     #[ignore = "takes long: cargo xtask ci ignored"]
     fn a_client_sees_how_a_job_gets_a_worker() {
         let dir = tempfile::tempdir().unwrap();
-        let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
         let store = Cluster::new(journal).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();

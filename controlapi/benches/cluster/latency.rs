@@ -165,6 +165,6 @@ fn start(dir: &Path, round_trip: Duration) -> [Store<Values>; 3] {
         let member = Raft::builder(list[at].0)
             .members(&list)
             .listen(addresses[at][0].to_string());
-        Store::new(member.dir(&dir).open().unwrap()).unwrap()
+        Store::new(member.dir(&dir).open_or_create().unwrap()).unwrap()
     })
 }

@@ -107,7 +107,7 @@ mod tests {
     #[tokio::test]
     async fn changes_are_split_and_a_loop_ends_with_its_store() {
         let directory = tempfile::tempdir().unwrap();
-        let log = Journal::open(directory.path(), JournalOptions::default()).unwrap();
+        let log = Journal::open_or_create(directory.path(), JournalOptions::default()).unwrap();
         let store: Store<Orchestration> = Store::new(Arc::new(log)).unwrap();
         let nodes = [("a", 900_000), ("large", 2_000_000), ("b", 900_000)];
         assert!(write_each(&store, &nodes, create).await);

@@ -222,9 +222,10 @@ async fn a_key_of_an_earlier_release_locks_nothing_until_it_is_rotated() {
     let dir = tempfile::tempdir().unwrap();
     let (dir, state) = (dir.path(), dir.path().join("state"));
     drop(Stated::start(dir));
-    let store =
-        Store::<Orchestration>::new(Journal::open(&state, JournalOptions::default()).unwrap())
-            .unwrap();
+    let store = Store::<Orchestration>::new(
+        Journal::open_or_create(&state, JournalOptions::default()).unwrap(),
+    )
+    .unwrap();
     let mut old = Cluster::clone(store.view().find(Query::<Cluster>::all()).next().unwrap());
     old.spec
         .get_or_insert_default()

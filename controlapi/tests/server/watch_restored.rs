@@ -120,7 +120,7 @@ async fn a_watch_cannot_resume_from_before_a_restore() {
 async fn a_watch_cannot_resume_from_before_a_restore_after_a_restart_either() {
     let directory = tempfile::tempdir().unwrap();
     let open = || {
-        let journal = Journal::open(directory.path(), JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(directory.path(), JournalOptions::default()).unwrap();
         Store::<Orchestration>::new(journal).unwrap()
     };
     let store = open();

@@ -17,7 +17,7 @@ fn loopback(criterion: &mut Criterion) {
 
 fn journal(criterion: &mut Criterion) {
     let dir = tempfile::tempdir().expect("there is room for temporary files");
-    let journal = Journal::open(dir.path(), JournalOptions::default());
+    let journal = Journal::open_or_create(dir.path(), JournalOptions::default());
     let harness = journal.and_then(Harness::start);
     let harness = harness.expect("the directory is new");
     harness.measure(&mut criterion.benchmark_group("journal"));

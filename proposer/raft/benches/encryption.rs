@@ -58,8 +58,8 @@ fn main() {
             JournalOptions::default(),
         );
         let journal = match side {
-            0 => Journal::open(dir, options),
-            _ => Journal::open_encrypted(dir, options, &[7; 32].into()),
+            0 => Journal::open_or_create(dir, options),
+            _ => Journal::open_or_create_encrypted(dir, options, &[7; 32].into()),
         };
         Store::<Rows>::new(journal.unwrap()).unwrap()
     };

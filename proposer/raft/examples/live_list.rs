@@ -64,7 +64,7 @@ async fn main() -> Result<(), Failure> {
     if let Ok(backup) = env::var("RESTORE") {
         member = member.backup(backup);
     }
-    let store = Store::<Tables>::new(member.dir(&id).open()?)?;
+    let store = Store::<Tables>::new(member.dir(&id).open_or_create()?)?;
 
     let mut terminate = signal(SignalKind::terminate())?;
     let stop = async move { _ = terminate.recv().await }.shared();

@@ -198,7 +198,7 @@ impl<T: Payload, S> TestCluster<T, S> {
             if members.iter().all(|(first, _)| *first != id) {
                 members.push((id, address(id)));
             }
-            builder.members(&members).open()
+            builder.members(&members).open_or_create()
         });
         started.unwrap_or_else(|error| panic!("member {id} does not start: {error}"))
     }

@@ -176,6 +176,10 @@ pub fn has_data(dir: &Path) -> Result<bool, StartError> {
     Ok(had_log || states.is_some_and(|it| !it.is_empty()))
 }
 
+/// The error for a directory without data.
+pub(crate) const NO_JOURNAL: &str =
+    "there is no journal here; check the path, and that its volume is mounted";
+
 /// Fails unless a directory has data. That of a member passes, because opening it fails with a better error.
 pub(crate) fn expect_journal(dir: &Path) -> Result<(), StartError> {
     if has_data(dir)? {
@@ -183,7 +187,7 @@ pub(crate) fn expect_journal(dir: &Path) -> Result<(), StartError> {
     }
     Err(StartError::Incomplete {
         path: dir.display().to_string(),
-        what: "there is no journal here; check the path, and that its volume is mounted".to_owned(),
+        what: NO_JOURNAL.to_owned(),
     })
 }
 

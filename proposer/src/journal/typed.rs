@@ -1,13 +1,13 @@
 //! The public handle of a journal: the only part that knows the type of the payloads.
 
 use std::marker::PhantomData;
-use std::path::Path;
+use std::path::{self, Path};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
 use crate::disk::file_error::system_error;
-use crate::disk::state_dir::expect_journal;
+use crate::disk::state_dir::{NO_JOURNAL, has_data};
 use crate::disk::vault::Vault;
 use crate::encryption::key::Key;
 use crate::erased::{self, PayloadType};
@@ -27,8 +27,8 @@ use crate::{
 /// # use proposer::{Journal, JournalOptions, testing::Blob};
 /// # let dir = tempfile::tempdir()?;
 /// // Pass the journal to `Store::new`, which infers the type of the payload, and replays the log.
-/// let journal = Journal::<Blob>::open(&dir, JournalOptions::default())?;
-/// assert!(Journal::<Blob>::open(&dir, JournalOptions::default()).is_err()); // The directory is locked.
+/// let journal = Journal::<Blob>::open_or_create(&dir, JournalOptions::default())?;
+/// assert!(Journal::<Blob>::open_or_create(&dir, JournalOptions::default()).is_err()); // The directory is locked.
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 ///
@@ -43,13 +43,28 @@ use crate::{
 pub struct Journal<T: Payload>(AnyJournal, PhantomData<fn() -> T>);
 
 impl<T: Payload> Journal<T> {
-    /// Locks a directory for this process, and creates it if necessary. Reads nothing before the start.
+    /// Locks the directory of an existing journal for this process. Reads no transaction before the start.
     ///
-    /// In production, use it only for the first start, and then [`open_existing`](Self::open_existing).
+    /// It creates nothing, so a wrong path or a missing volume is an error. [`open_or_create`](Self::open_or_create) begins a journal.
+    ///
+    /// # Errors
+    /// [`StartError::Incomplete`] if no journal has started in the directory. Also if the directory cannot be written to, or another
+    /// process uses it.
+    pub fn open(dir: impl AsRef<Path>, options: JournalOptions) -> Result<Self, StartError> {
+        expect_created(dir.as_ref(), "open_or_create")?;
+        Self::open_or_create(dir, options)
+    }
+
+    /// Like [`open`](Self::open), but begins an empty journal if the directory has none, and creates the directory if necessary.
+    ///
+    /// Use it for the first start of a service, and in tests.
     ///
     /// # Errors
     /// If the directory cannot be created or written to, or another process uses it.
-    pub fn open(dir: impl AsRef<Path>, options: JournalOptions) -> Result<Self, StartError> {
+    pub fn open_or_create(
+        dir: impl AsRef<Path>,
+        options: JournalOptions,
+    ) -> Result<Self, StartError> {
         Self::in_vault(Vault::open(dir.as_ref(), None, &[])?, options)
     }
 
@@ -63,33 +78,20 @@ impl<T: Payload> Journal<T> {
         options: JournalOptions,
         key: &Key,
     ) -> Result<Self, StartError> {
-        Self::in_vault(Vault::open(dir.as_ref(), Some(key), &[])?, options)
+        expect_created(dir.as_ref(), "open_or_create_encrypted")?;
+        Self::open_or_create_encrypted(dir, options, key)
     }
 
-    /// Like [`open`](Self::open), but creates nothing. Use it for every start but the first: with a wrong path, or without its volume, the
-    /// journal would otherwise begin empty.
+    /// Like [`open_or_create`](Self::open_or_create), with the encryption of [`open_encrypted`](Self::open_encrypted).
     ///
     /// # Errors
-    /// Also [`StartError::Incomplete`] if no journal has started in the directory.
-    pub fn open_existing(
-        dir: impl AsRef<Path>,
-        options: JournalOptions,
-    ) -> Result<Self, StartError> {
-        expect_journal(dir.as_ref())?;
-        Self::open(dir, options)
-    }
-
-    /// Like [`open_encrypted`](Self::open_encrypted), but creates nothing.
-    ///
-    /// # Errors
-    /// Also like [`open_existing`](Self::open_existing).
-    pub fn open_existing_encrypted(
+    /// Also [`StartError::WrongKey`], which changes nothing on disk.
+    pub fn open_or_create_encrypted(
         dir: impl AsRef<Path>,
         options: JournalOptions,
         key: &Key,
     ) -> Result<Self, StartError> {
-        expect_journal(dir.as_ref())?;
-        Self::open_encrypted(dir, options, key)
+        Self::in_vault(Vault::open(dir.as_ref(), Some(key), &[])?, options)
     }
 
     #[doc(hidden)]
@@ -98,7 +100,8 @@ impl<T: Payload> Journal<T> {
         Ok(Self(journal, PhantomData))
     }
 
-    /// Lets a new journal begin with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it.
+    /// Lets a new journal begin with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it. Open the
+    /// journal with [`open_or_create`](Self::open_or_create).
     ///
     /// Unlike a restore, this does not go through the log, so it has no limit on the size. The state gets a new epoch, and its version
     /// leaps. An encrypted backup must have the key of this journal.
@@ -217,4 +220,17 @@ impl<T: Payload> fmt::Debug for Journal<T> {
             .field("stats", &self.stats())
             .finish_non_exhaustive()
     }
+}
+
+/// Fails unless a directory has data. The error names `creator`, the function that begins a journal.
+fn expect_created(dir: &Path, creator: &str) -> Result<(), StartError> {
+    if has_data(dir)? {
+        return Ok(());
+    }
+    // A wrong working directory shows only in the absolute path.
+    let dir = path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+    Err(StartError::Incomplete {
+        path: dir.display().to_string(),
+        what: format!("{NO_JOURNAL}. To begin a new journal, call `Journal::{creator}`"),
+    })
 }

@@ -21,7 +21,7 @@ fn start_hooked(
     dir: &std::path::Path,
     hook: impl Fn(&Journal<Blob>) + Send + Sync + 'static,
 ) -> (Arc<Journal<Blob>>, Arc<Recorder>) {
-    let journal = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
+    let journal = Arc::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap());
     let recorder = Arc::new(Recorder::new());
     let (mut replica, caller) = (Hooked::new(&recorder), thread::current().id());
     let weak: Weak<_> = Arc::downgrade(&journal);

@@ -60,7 +60,7 @@ fn journal_conforms() {
     for options in [JournalOptions::default(), small()] {
         conformance(|| {
             let name = count.fetch_add(1, Ordering::Relaxed).to_string();
-            Journal::open(base.path().join(name), options.clone()).unwrap()
+            Journal::open_or_create(base.path().join(name), options.clone()).unwrap()
         });
     }
 }
@@ -69,12 +69,12 @@ fn journal_conforms() {
 fn journal_is_durable() {
     for options in [JournalOptions::default(), small()] {
         let dir = tempfile::tempdir().unwrap();
-        durability(|| Journal::open(dir.path(), options.clone()).unwrap());
+        durability(|| Journal::open_or_create(dir.path(), options.clone()).unwrap());
     }
 }
 
 #[test]
 fn an_encrypted_journal_is_durable() {
     let dir = tempfile::tempdir().unwrap();
-    durability(|| Journal::open_encrypted(dir.path(), small(), &[7; 32].into()).unwrap());
+    durability(|| Journal::open_or_create_encrypted(dir.path(), small(), &[7; 32].into()).unwrap());
 }

@@ -506,7 +506,7 @@ fn a_start_does_without_damaged_files_before_the_saved_state_and_says_so() {
 #[test]
 fn a_salvage_needs_a_replica_that_begins_a_new_epoch() {
     let (image, new) = (Image::new(), tempfile::tempdir().unwrap());
-    let journal = Journal::<Blob>::open(&new, options()).unwrap();
+    let journal = Journal::<Blob>::open_or_create(&new, options()).unwrap();
     let started = journal
         .bootstrap_from(image.lay())
         .start(Arc::new(Recorder::new()));
@@ -521,16 +521,17 @@ fn only_a_journal_that_has_started_exists() {
     let (base, key) = (tempfile::tempdir().unwrap(), [7; 32].into());
     for dir in [base.path(), &base.path().join("missing")] {
         for opened in [
-            Journal::<Blob>::open_existing(dir, options()),
-            Journal::open_existing_encrypted(dir, options(), &key),
+            Journal::<Blob>::open(dir, options()),
+            Journal::open_encrypted(dir, options(), &key),
         ] {
             let error = opened.unwrap_err().to_string();
             assert!(error.contains("that its volume is mounted"), "{error}");
+            assert!(error.contains("`Journal::open_or_create"), "{error}");
         }
     }
     assert_eq!(base.path().read_dir().unwrap().count(), 0);
-    drop(Journal::<Blob>::open(&base, options()).unwrap());
-    Journal::<Blob>::open_existing(&base, options()).unwrap_err();
+    drop(Journal::<Blob>::open_or_create(&base, options()).unwrap());
+    Journal::<Blob>::open(&base, options()).unwrap_err();
     drop(start(base.path(), &options()).unwrap());
-    Journal::<Blob>::open_existing(&base, options()).unwrap();
+    Journal::<Blob>::open(&base, options()).unwrap();
 }

@@ -96,7 +96,7 @@ fn with_each_log(play: fn(Log)) {
         memory_entries_max: 1,
         ..JournalOptions::default()
     };
-    let journal = Journal::open(dir.path(), options).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options).unwrap();
     let options = LoopbackOptions {
         history_entries_max: 1,
         ..LoopbackOptions::default()

@@ -49,7 +49,7 @@ fn it_conforms_with_a_journal_inside() {
     conformance(|| {
         count.set(count.get() + 1);
         let dir = dir.path().join(count.get().to_string());
-        let journal = Journal::open(dir, JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(dir, JournalOptions::default()).unwrap();
         Faulty::new(journal, Plan::random(count.get()))
     });
 }
@@ -280,7 +280,7 @@ fn a_replica_may_stop_it_while_it_applies() {
 #[test]
 fn a_replica_may_stop_it_on_a_thread_of_the_inner_proposer() {
     let dir = tempfile::tempdir().unwrap();
-    let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
     let faulty = Faulty::new(journal, Plan::none());
     stopped_in_a_call(faulty, at_the_second, |faulty, recorder| {
         let last = (0..4).map_while(|seed| recorder.submit(faulty, Blob::new(seed, 10)).ok());

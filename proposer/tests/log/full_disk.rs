@@ -66,7 +66,7 @@ fn start_unable_to_save(dir: &Path) -> (Journal<Blob>, Arc<Recorder>, Arc<Atomic
         let saved = flag.load(Ordering::Relaxed).then_some(());
         saved.ok_or(io::ErrorKind::StorageFull.into())
     });
-    let journal = Journal::open(dir, JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(dir, JournalOptions::default()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     (journal, recorder, can_save)
 }
@@ -381,7 +381,7 @@ fn a_large_object_can_be_deleted_on_a_full_disk_without_a_reserve() {
     let state = disk.join("state");
     let start = || {
         let replica = Arc::new(Deletions::default());
-        let journal = Journal::open(&state, JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(&state, JournalOptions::default()).unwrap();
         journal
             .start(Arc::clone(&replica) as Arc<dyn Replica<Deletion>>)
             .unwrap();

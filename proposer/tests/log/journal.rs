@@ -156,7 +156,7 @@ fn commits_continue_while_the_state_is_saved() {
         save.send(()).unwrap();
         opened.lock().unwrap().recv().map_err(io::Error::other)
     });
-    let journal = Journal::open(dir.path(), options.clone()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options.clone()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     commit(&journal, &recorder, 0..100);
     saving.recv().unwrap();
@@ -265,7 +265,7 @@ fn stopping_a_journal_completes_the_save_in_progress() {
         save.send(()).unwrap();
         opened.lock().unwrap().recv().map_err(io::Error::other)
     });
-    let journal = Journal::open(dir.path(), options()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     commit(&journal, &recorder, 0..3);
     std::thread::scope(|scope| {
@@ -288,7 +288,7 @@ fn the_log_continues_if_the_state_cannot_be_saved() {
     let recorder = Arc::new(Recorder::new());
     let mut replica = Hooked::new(&recorder);
     replica.on_save = Box::new(|| Err(io::Error::other("the disk is full of something else")));
-    let journal = Journal::open(dir.path(), options()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     commit(&journal, &recorder, 0..10);
     let error = journal.compact_now().unwrap_err();
@@ -362,7 +362,7 @@ fn a_replica_that_diverges_ends_the_log() {
     replica.on_apply = Box::new(|id| {
         (id.version == Version::new(5)).then(|| Applied::Diverged("no such name".to_owned()))
     });
-    let journal = Journal::open(dir.path(), options()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     commit(&journal, &recorder, 0..4);
     let fifth = recorder.submit(&journal, Blob::new(4, 10)).unwrap();
@@ -383,7 +383,7 @@ fn a_replica_that_diverges_ends_the_log() {
     replica.on_apply = Box::new(|id| {
         (id.version == Version::new(5)).then(|| Applied::Diverged("no such name".to_owned()))
     });
-    let journal = Journal::open(dir.path(), options()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options()).unwrap();
     let error = journal.start(Arc::new(replica)).unwrap_err();
     assert!(
         matches!(error, StartError::Incompatible { .. }),
@@ -402,7 +402,7 @@ fn child_with_limited_file_size() {
         return;
     };
     let recorder = Arc::new(Recorder::new());
-    let journal = Journal::open(dir, options()).unwrap();
+    let journal = Journal::open_or_create(dir, options()).unwrap();
     journal
         .start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
         .unwrap();

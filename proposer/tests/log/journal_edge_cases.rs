@@ -32,7 +32,7 @@ fn a_panic_of_the_replica_ends_the_log_and_all_proposals() {
         }
         None
     });
-    let journal = Journal::open(dir.path(), options()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     let ids: Vec<_> = (0..9)
         .map(|seed| recorder.submit(&journal, Blob::new(seed, 10)).unwrap())
@@ -69,7 +69,7 @@ fn a_replica_that_applies_only_a_part_of_a_group_ends_the_log() {
         }
         None
     });
-    let journal = Journal::open(dir.path(), options()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     let submit = |seed| recorder.submit(&journal, Blob::new(seed, 10)).unwrap();
     let first = submit(0);
@@ -111,7 +111,7 @@ fn nothing_more_is_written_after_the_replica_rejects_a_transaction() {
     });
     let mut options = options();
     options.group_entries_max = 1;
-    let journal = Journal::open(dir.path(), options).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     let ids: Vec<_> = (0..9)
         .map(|seed| recorder.submit(&journal, Blob::new(seed, 10)).unwrap())
@@ -138,7 +138,7 @@ fn a_panic_while_saving_is_reported() {
         assert!(!panics.swap(false, Ordering::Relaxed));
         Ok(())
     });
-    let journal = Journal::open(dir.path(), options()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     commit(&journal, &recorder, 0..3);
     let error = journal.compact_now().unwrap_err();
@@ -152,7 +152,7 @@ fn a_journal_with_a_full_queue_can_be_stopped_on_its_own_thread() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options();
     options.queue_entries_max = 2;
-    let journal = Arc::new(Journal::open(dir.path(), options).unwrap());
+    let journal = Arc::new(Journal::open_or_create(dir.path(), options).unwrap());
     let recorder = Arc::new(Recorder::new());
     let (enter, entered) = channel();
     let (gate, opened) = channel::<()>();
@@ -233,7 +233,7 @@ fn an_unchanged_state_is_not_saved_again() {
         counted.fetch_add(1, Ordering::Relaxed);
         Ok(())
     });
-    let journal = Journal::open(dir.path(), options).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     commit(&journal, &recorder, 0..2);
     for _ in 0..10 {
@@ -270,7 +270,7 @@ fn the_directory_stays_locked_until_all_writes_have_ended() {
         }
         None
     });
-    let journal = Journal::open(dir.path(), options.clone()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options.clone()).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     let third = Blob::from(&vec![7; 16 << 20][..]);
     for payload in [Blob::new(1, 10), Blob::new(2, 10), third.clone()] {
@@ -280,7 +280,7 @@ fn the_directory_stays_locked_until_all_writes_have_ended() {
     gate.send(()).unwrap();
 
     let journal = loop {
-        match Journal::open(dir.path(), options.clone()) {
+        match Journal::open_or_create(dir.path(), options.clone()) {
             Ok(journal) => break journal,
             Err(StartError::Locked { .. }) => thread::yield_now(),
             Err(error) => panic!("{error}"),
@@ -312,7 +312,7 @@ fn the_directory_stays_locked_until_all_writes_have_ended() {
 #[test]
 fn a_replica_may_stop_the_journal_when_it_becomes_the_leader() {
     let dir = tempfile::tempdir().unwrap();
-    let journal = Arc::new(Journal::open(dir.path(), options()).unwrap());
+    let journal = Arc::new(Journal::open_or_create(dir.path(), options()).unwrap());
     let recorder = Arc::new(Recorder::new());
     let mut replica = Hooked::new(&recorder);
     let stopped = Arc::downgrade(&journal);
@@ -349,7 +349,7 @@ fn the_end_of_a_save_is_noticed_even_if_the_queue_is_full() {
         }
         None
     });
-    let journal = Arc::new(Journal::open(dir.path(), options).unwrap());
+    let journal = Arc::new(Journal::open_or_create(dir.path(), options).unwrap());
     journal.start(Arc::new(replica)).unwrap();
     let (tell, compacted) = channel();
     let asked = Arc::clone(&journal);

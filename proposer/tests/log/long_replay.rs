@@ -38,7 +38,7 @@ fn entries_keep_their_order_and_the_first_fault_ends_the_start() {
         replica.on_apply = Box::new(move |id| {
             (id.version.get() == refused as u64).then(|| Applied::Diverged("no".to_owned()))
         });
-        let journal = Journal::open(dir.path(), options.clone()).unwrap();
+        let journal = Journal::open_or_create(dir.path(), options.clone()).unwrap();
         match journal.start(Arc::new(replica)).unwrap_err() {
             StartError::Incompatible { path, what } => {
                 assert!(what.contains(&format!("transaction {refused} ")), "{what}");

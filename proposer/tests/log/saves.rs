@@ -20,7 +20,7 @@ fn gate() -> (Sender<()>, impl Fn() -> io::Result<()> + Send + Sync) {
 }
 
 fn start(dir: &Path, options: JournalOptions, replica: Hooked) -> Journal<Blob> {
-    let journal = Journal::open(dir, options).unwrap();
+    let journal = Journal::open_or_create(dir, options).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     journal
 }

@@ -172,7 +172,10 @@ pub(crate) fn serve(workload: &str, system: &str, dir: &Path) -> Result<()> {
 
 /// Opens a store on a journal, with default options.
 fn open_store<S: Schema>(dir: &Path) -> Result<Store<S>> {
-    Ok(Store::new(Journal::open(dir, JournalOptions::default())?)?)
+    Ok(Store::new(Journal::open_or_create(
+        dir,
+        JournalOptions::default(),
+    )?)?)
 }
 
 /// Opens a database that flushes each commit, and whose cache holds all of it.

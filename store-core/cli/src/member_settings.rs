@@ -96,16 +96,12 @@ impl MemberSettings {
                 "`--create` or CREATE is set; remove it once the cluster is ready. With it, members that all start without their data \
                  would begin empty, and acknowledge writes"
             );
-        } else {
-            builder = builder.forbid_empty_bootstrap();
         }
         if let Some(file) = given(self.from_backup.as_deref()) {
             // All members may have the same settings, although only the first has the file. A copy at another member is compared.
-            builder = if is_first || Path::new(file).is_file() {
-                builder.backup(file)
-            } else {
-                builder.forbid_empty_bootstrap()
-            };
+            if is_first || Path::new(file).is_file() {
+                builder = builder.backup(file);
+            }
             if !is_first {
                 tracing::warn!(
                     "only member {first_id} can bootstrap the cluster from the backup {file}, so that member needs the file and the \
@@ -118,7 +114,8 @@ impl MemberSettings {
 
     /// Opens the member and its store, sets the quota, and listens at the [socket](Self::socket) until the server is dropped.
     ///
-    /// If your store needs options, take these steps yourself, with [`quota`](Self::quota) and [`AdminSocket`].
+    /// If your store needs options, take these steps yourself, with [`quota`](Self::quota) and [`AdminSocket`]. Only this method
+    /// obeys `--create`, so call [`RaftBuilder::open_or_create`] for the first start then.
     ///
     /// # Errors
     /// If one of these steps fails. The text says what to do.
@@ -129,7 +126,12 @@ impl MemberSettings {
         &self,
         builder: RaftBuilder<Changes<S>>,
     ) -> Result<(Store<S>, AdminServer)> {
-        let raft = Arc::new(builder.open()?);
+        let may_begin_empty = self.create && given(self.from_backup.as_deref()).is_none();
+        let raft = Arc::new(if may_begin_empty {
+            builder.open_or_create()?
+        } else {
+            builder.open()?
+        });
         let store = Store::new(Arc::clone(&raft))?;
         store.set_quota(Some(self.quota()));
         let admin = AdminSocket::new(&store).member(&raft);

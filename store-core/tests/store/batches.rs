@@ -185,7 +185,7 @@ fn items_too_large_for_the_log_are_returned_and_all_others_are_committed() {
         payload_bytes_max: 500,
         ..JournalOptions::default()
     };
-    let log = Journal::open(directory.path(), limits).unwrap();
+    let log = Journal::open_or_create(directory.path(), limits).unwrap();
     let store: Store<Runner> = Store::with_options(log, options()).unwrap();
     store.update(|tx| tx.create(job("a")).map(drop)).unwrap();
     let large = "x".repeat(800);

@@ -211,7 +211,8 @@ fn pagers<S: Schema, O: Kind<S> + Job>(view: &Snapshot<S>) -> Vec<Pager> {
 
 /// Opens the log of the first release, and checks that a position of that release continues here.
 fn open<S: Schema, O: Kind<S> + Job>(dir: &std::path::Path, position: &str) -> Seen {
-    let store = Store::<S>::new(Journal::open(dir, JournalOptions::default()).unwrap()).unwrap();
+    let store =
+        Store::<S>::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap()).unwrap();
     let position = Some(position.parse().unwrap());
     let next = store.follow(Watch::everything()).after(position).recv();
     assert!(matches!(next, Ok(Followed::Changes(batch)) if batch.events().len() == 1));
@@ -254,7 +255,7 @@ fn continues(from: &Pager, to: &Pager, what: &str) -> bool {
 #[test]
 fn tokens_work_or_are_refused_and_free_changes_keep_positions_digests_and_backups() {
     let dir = tempfile::tempdir().unwrap();
-    let log = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+    let log = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
     let store = Store::<first::Tables>::new(log).unwrap();
     let mut position = String::new();
     for number in 0..JOBS {

@@ -549,14 +549,15 @@ fn a_conversion_cannot_widen_a_key_by_a_field_that_has_changed() {
     schema! { struct After { Wide } }
 
     let dir = tempfile::tempdir().unwrap();
-    let journal = || Journal::open(&dir, JournalOptions::default()).unwrap();
+    let journal = || Journal::open_or_create(&dir, JournalOptions::default()).unwrap();
     let opens = [1, 2].map(|tenant| {
         let (before, id, meta) = (Store::<Before>::new(journal()).unwrap(), 7, Meta::default());
         before
             .update(|tx| tx.upsert(Narrow { id, meta, tenant }))
             .unwrap();
         drop(before);
-        Store::<After>::new(Journal::open(&dir, JournalOptions::default()).unwrap()).is_ok()
+        Store::<After>::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap())
+            .is_ok()
     });
     assert_eq!(opens, [true, false]);
 }

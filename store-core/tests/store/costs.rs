@@ -147,7 +147,7 @@ fn a_write_in_memory_measures_its_object_once() {
 fn a_journal_and_a_quota_only_measure_the_old_object() {
     let dir = tempfile::tempdir().unwrap();
     let open = || {
-        let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
         let store = Store::<Tables>::new(journal).unwrap();
         store.set_quota(Some(1 << 20));
         store
@@ -164,7 +164,7 @@ fn a_journal_and_a_quota_only_measure_the_old_object() {
 #[test]
 fn a_thread_that_borrows_a_transaction_keeps_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
     let store = Store::<Tables>::new(journal).unwrap();
     let weak_counts = store.update(|tx| {
         let mut write = || tx.upsert(Plain::default()).map(|it| Arc::weak_count(&it));

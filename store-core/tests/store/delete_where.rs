@@ -170,7 +170,7 @@ fn objects_of_any_size_that_the_log_takes_are_deleted_and_watchers_get_them_whol
             payload_bytes_max: limit,
             ..JournalOptions::default()
         };
-        let log = Journal::open(dir.path(), limits).unwrap();
+        let log = Journal::open_or_create(dir.path(), limits).unwrap();
         let store = Store::<Runner>::with_options(log, options()).unwrap();
         store.update(|tx| tx.create(worker("first"))).unwrap();
         let add = |id, bytes| {

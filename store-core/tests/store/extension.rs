@@ -118,7 +118,7 @@ fn the_previous_release_reads_what_an_upgraded_extension_has_only_converted() {
 }
 
 fn journal<S: Schema>(dir: &std::path::Path) -> proposer::Journal<Changes<S>> {
-    proposer::Journal::open(dir, proposer::JournalOptions::default()).unwrap()
+    proposer::Journal::open_or_create(dir, proposer::JournalOptions::default()).unwrap()
 }
 
 #[test]

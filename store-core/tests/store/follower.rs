@@ -119,7 +119,7 @@ fn a_waker_may_close_the_store() {
 fn simulate(seed: u64) {
     let (mut random, directory) = (Random::new(seed), tempfile::tempdir().unwrap());
     let open = || {
-        let log = Arc::new(Journal::open(&directory, JournalOptions::default()).unwrap());
+        let log = Arc::new(Journal::open_or_create(&directory, JournalOptions::default()).unwrap());
         (LocalStore::new(Arc::clone(&log)).unwrap(), log)
     };
     let ((mut original, mut journal), (copy, log)) = (open(), follower());

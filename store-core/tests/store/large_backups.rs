@@ -143,7 +143,8 @@ fn a_journal_begins_with_a_backup_only_in_an_empty_directory() {
     );
     let (dir, file) = (base.path().join("new"), base.path().join("backup"));
     create(&origin, ["a", "b"].map(job));
-    let journal = || Journal::open_encrypted(&dir, JournalOptions::default(), &key).unwrap();
+    let journal =
+        || Journal::open_or_create_encrypted(&dir, JournalOptions::default(), &key).unwrap();
     let bootstrap = || Store::<Runner>::new(journal().bootstrap_from(&file));
     fs::write(&file, &saved(&origin)[..100]).unwrap();
     assert!(matches!(bootstrap(), Err(StartError::Restore { .. })));
@@ -172,7 +173,8 @@ fn a_damaged_saved_state_gets_advice() {
     )
     .unwrap();
     let error =
-        Store::<Runner>::new(Journal::open(&dir, JournalOptions::default()).unwrap()).unwrap_err();
+        Store::<Runner>::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap())
+            .unwrap_err();
     assert!(
         error.to_string().ends_with(proposer::log::SALVAGE_ADVICE),
         "{error}"
@@ -200,7 +202,8 @@ fn write_note(store: &Store<Notes>, name: usize) {
 #[test]
 fn a_journal_restarts_from_a_restore_with_tombstones() {
     let dir = tempfile::tempdir().unwrap();
-    let open = || Store::<Notes>::new(Journal::open(&dir, JournalOptions::default()).unwrap());
+    let open =
+        || Store::<Notes>::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap());
     let (store, mut backup) = (open().unwrap(), Vec::new());
     write_note(&store, 0);
     store.save(&mut backup).unwrap();

@@ -12,7 +12,7 @@ use crate::support::*;
 type Log = Arc<Journal<Changes<Runner>>>;
 
 fn open(dir: &Path) -> (Store<Runner>, Log) {
-    let log = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
+    let log = Arc::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap());
     let options = StoreOptions {
         // Watches must read the log.
         history_changes_max: 2,

@@ -204,7 +204,7 @@ fn batches_and_deletions_fit_a_limit_that_is_declared_or_only_enforced() {
             payload_bytes_max: LIMIT,
             ..JournalOptions::default()
         };
-        LocalStore::new(Journal::open(directory.path().join(name), options).unwrap())
+        LocalStore::new(Journal::open_or_create(directory.path().join(name), options).unwrap())
     };
     let enforced = |_: &str| LocalStore::new(Minimal::new(LIMIT));
     let jobs: Vec<_> = (0..30)
@@ -251,7 +251,7 @@ fn the_first_write_has_the_usual_limit_but_a_first_restore_has_not() {
         payload_bytes_max: LIMIT,
         ..JournalOptions::default()
     };
-    let store = LocalStore::new(Journal::open(&directory, options).unwrap()).unwrap();
+    let store = LocalStore::new(Journal::open_or_create(&directory, options).unwrap()).unwrap();
     let error = store.update(|tx| tx.create(large(1, LIMIT))).unwrap_err();
     assert!(
         matches!(

@@ -221,7 +221,10 @@ fn a_token_works_after_a_restart_and_in_a_transaction() {
     const TOKEN: &str = "kc562593c0000000062000029ab4bc2";
     let dir = tempfile::tempdir().unwrap();
     let open = || {
-        Store::<Runner>::new(Journal::open(dir.path(), JournalOptions::default()).unwrap()).unwrap()
+        Store::<Runner>::new(
+            Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap(),
+        )
+        .unwrap()
     };
     let store = open();
     create(&store, ["a", "b", "c"].map(|id| of_worker(id, "w")));

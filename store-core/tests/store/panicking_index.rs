@@ -36,7 +36,7 @@ fn the_start_fails_with_the_table_and_the_version() {
     // In the log, in a small checkpoint, and in one that several threads index.
     for (has_checkpoint, more, version) in [(false, 0, 3), (true, 0, 5), (true, 50_000, 55)] {
         let dir = tempfile::tempdir().unwrap();
-        let log = Arc::new(Journal::open(&dir, JournalOptions::default()).unwrap());
+        let log = Arc::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap());
         let old = Store::<Old>::new(Arc::clone(&log)).unwrap();
         let task = |id| OldTask {
             id,
@@ -56,7 +56,7 @@ fn the_start_fails_with_the_table_and_the_version() {
         let digest = old.view().digest();
         old.close();
 
-        let log = Journal::open(&dir, JournalOptions::default()).unwrap();
+        let log = Journal::open_or_create(&dir, JournalOptions::default()).unwrap();
         let error = Store::<New>::new(log).unwrap_err().to_string();
         for part in [
             "table `task`",
@@ -65,7 +65,7 @@ fn the_start_fails_with_the_table_and_the_version() {
         ] {
             assert!(error.contains(part), "`{part}` is not in: {error}");
         }
-        let log = Journal::open(&dir, JournalOptions::default()).unwrap();
+        let log = Journal::open_or_create(&dir, JournalOptions::default()).unwrap();
         assert_eq!(Store::<Old>::new(log).unwrap().view().digest(), digest);
     }
 }

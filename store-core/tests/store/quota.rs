@@ -38,7 +38,7 @@ fn a_state_above_its_quota_starts_and_shrinks_but_no_restore_grows_it() {
     let dir = tempfile::tempdir().unwrap();
     let open = || {
         Store::<Runner>::with_options(
-            Journal::open(&dir, JournalOptions::default()).unwrap(),
+            Journal::open_or_create(&dir, JournalOptions::default()).unwrap(),
             options(),
         )
         .unwrap()

@@ -99,7 +99,7 @@ program!(After(AnyAfter: Repaired));
 type Log<S> = Arc<Journal<Changes<S>>>;
 
 fn open<S: Schema>(dir: &Path) -> Result<(Store<S>, Log<S>), StartError> {
-    let log = Arc::new(Journal::open(dir, JournalOptions::default())?);
+    let log = Arc::new(Journal::open_or_create(dir, JournalOptions::default())?);
     Ok((Store::new(Arc::clone(&log))?, log))
 }
 

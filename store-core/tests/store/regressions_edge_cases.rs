@@ -327,7 +327,8 @@ fn a_panicking_watcher_does_not_stop_the_log() {
     }
     commit_twice(&store());
     let dir = tempfile::tempdir().unwrap();
-    let journal = proposer::Journal::open(dir.path(), proposer::JournalOptions::default()).unwrap();
+    let journal =
+        proposer::Journal::open_or_create(dir.path(), proposer::JournalOptions::default()).unwrap();
     commit_twice(&Store::with_options(journal, options()).unwrap());
 }
 

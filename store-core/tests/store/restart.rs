@@ -20,7 +20,7 @@ fn open(dir: &Path) -> (Store<Runner>, Log) {
         file_entries_max: 2,
         ..JournalOptions::default()
     };
-    let log = Arc::new(Journal::open(dir, of_log).unwrap());
+    let log = Arc::new(Journal::open_or_create(dir, of_log).unwrap());
     let mut of_store = options();
     of_store.history_changes_max = 1;
     let store = Store::with_options(Arc::clone(&log), of_store).unwrap();
@@ -156,7 +156,7 @@ fn after_a_restart_a_version_from_before_a_restore_is_rejected() {
             memory_entries_max: 1,
             ..JournalOptions::default()
         };
-        let log = Arc::new(Journal::open(dir.path(), of_log).unwrap());
+        let log = Arc::new(Journal::open_or_create(dir.path(), of_log).unwrap());
         let store = Store::with_options(Arc::clone(&log), options()).unwrap();
         (store, log)
     };

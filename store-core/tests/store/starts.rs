@@ -75,7 +75,7 @@ fn a_start_has_the_state_and_the_history_of_the_writer() {
             ..JournalOptions::default()
         };
         let open = || {
-            let log = Arc::new(Journal::open(&dir, of_log.clone()).unwrap());
+            let log = Arc::new(Journal::open_or_create(&dir, of_log.clone()).unwrap());
             let mut options = options();
             options.history_changes_max = history;
             (Store::with_options(Arc::clone(&log), options).unwrap(), log)

@@ -91,7 +91,7 @@ kinds! {
 }
 
 fn journal<S: Schema>(dir: &Path) -> Result<Store<S>, StartError> {
-    Store::new(Journal::open(dir, JournalOptions::default())?)
+    Store::new(Journal::open_or_create(dir, JournalOptions::default())?)
 }
 
 /// Writes a job and a worker, to a log and to a saved state.

@@ -143,7 +143,7 @@ fn the_histories_of_the_store_and_of_its_log_count_replaced_objects() {
         memory_bytes_max: HISTORY,
         ..JournalOptions::default()
     };
-    let journal = Journal::open(dir.path(), options).unwrap();
+    let journal = Journal::open_or_create(dir.path(), options).unwrap();
     for mut observed in [Observed::in_memory(), Observed::on(journal)] {
         for bytes in [10 * KIB, 0] {
             (0..20).for_each(|id| _ = observed.write(id, bytes));

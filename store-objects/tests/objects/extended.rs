@@ -65,7 +65,7 @@ fn memory<S: Schema>() -> Store<S> {
 }
 
 fn journal<S: Schema>(dir: &Path) -> Result<Store<S>, StartError> {
-    Store::new(Journal::open(dir, JournalOptions::default())?)
+    Store::new(Journal::open_or_create(dir, JournalOptions::default())?)
 }
 
 fn saved<S: Schema>(store: &Store<S>) -> Vec<u8> {

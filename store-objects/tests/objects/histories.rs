@@ -116,7 +116,7 @@ proptest! {
     fn histories_of_all_kinds(transactions in prop::collection::vec(prop::collection::vec(step(), 1..20), 1..6)) {
         let dir = tempfile::tempdir().unwrap();
         let open = || {
-            let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+            let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
             Store::<Orchestration>::new(journal).unwrap()
         };
         let store = open();

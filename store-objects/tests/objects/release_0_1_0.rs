@@ -18,7 +18,7 @@ fn a_state_directory_of_release_0_1_0_opens() {
     }
     // The second start also reads what the first one wrote next to the old files.
     for _ in 0..2 {
-        let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
         let store = Store::<Orchestration>::new(journal).unwrap();
         let view = store.view();
         assert_eq!(view.version().get(), 5);

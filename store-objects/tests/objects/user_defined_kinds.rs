@@ -113,7 +113,7 @@ fn user_defined_kinds_can_be_found_and_watched() {
 fn user_defined_kinds_survive_the_log_and_the_saved_state() {
     let dir = tempfile::tempdir().unwrap();
     let open = || {
-        let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
         Store::<Orchestration>::new(journal).unwrap()
     };
     let store = open();

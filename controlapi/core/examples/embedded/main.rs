@@ -33,7 +33,7 @@ fn run(dir: &Path, file: &Path) -> Result {
 
     // The file comes first, so that a wrong one changes nothing.
     let spec = service::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
-    let journal = Journal::open(dir, JournalOptions::default())?;
+    let journal = Journal::open_or_create(dir, JournalOptions::default())?;
     let store = store_core::Store::<tables::Tables>::new(journal)?;
     pollster::block_on(service::apply(&store, spec))?;
     executor::recover(&store)?;

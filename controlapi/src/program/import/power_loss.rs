@@ -113,7 +113,7 @@ fn a_restore_into_a_mount_point_is_complete_or_lets_no_server_start() {
             }
             run.promise(|it| *it = true);
         }
-        let journal = Journal::open_existing(&dir, JournalOptions::default()).unwrap();
+        let journal = Journal::open(&dir, JournalOptions::default()).unwrap();
         let store = Store::<Orchestration>::new(journal).unwrap();
         assert_eq!(store.view().len::<Cluster>(), 1, "the state is lost");
         store.close();

@@ -38,7 +38,7 @@ fn node(name: &str, role: NodeRole) -> Node {
 pub(crate) fn write<O: Kind<Orchestration> + Clone>(state_dir: &Path, objects: Vec<O>) {
     let _no_process_starts = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
     let journal: Journal<Changes<Orchestration>> =
-        Journal::open(state_dir, JournalOptions::default()).unwrap();
+        Journal::open_or_create(state_dir, JournalOptions::default()).unwrap();
     let store = Store::new(journal).unwrap();
     for object in objects {
         store.update(|tx| tx.create(object.clone())).unwrap();

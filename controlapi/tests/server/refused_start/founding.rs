@@ -39,12 +39,12 @@ fn first_member(state: &Path, network: &InProcess) -> Raft<Changes<Orchestration
 }
 
 fn run_alone(state: &Path) {
-    let journal = Journal::open(state, JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(state, JournalOptions::default()).unwrap();
     Store::<Orchestration>::new(journal).unwrap().close();
 }
 
 fn save_and_lose_log(state: &Path) {
-    let journal = Arc::new(Journal::open(state, JournalOptions::default()).unwrap());
+    let journal = Arc::new(Journal::open_or_create(state, JournalOptions::default()).unwrap());
     let store = Store::<Orchestration>::new(Arc::clone(&journal)).unwrap();
     journal.compact_now().unwrap();
     store.close();

@@ -70,7 +70,7 @@ fn objects(view: &Snapshot<Tables>) -> Value {
 }
 
 fn journal(dir: &Path) -> Arc<Journal<Changes<Tables>>> {
-    Arc::new(Journal::open(dir.join("journal"), JournalOptions::default()).unwrap())
+    Arc::new(Journal::open_or_create(dir.join("journal"), JournalOptions::default()).unwrap())
 }
 
 async fn member(dir: &Path) -> Member<Tables> {

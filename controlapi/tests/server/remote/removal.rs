@@ -56,7 +56,7 @@ fn add_node(server: &Server) -> String {
 }
 
 fn open(directory: &tempfile::TempDir) -> Durable {
-    let log = Journal::open(directory.path().join("state"), JournalOptions::default());
+    let log = Journal::open_or_create(directory.path().join("state"), JournalOptions::default());
     Store::new(log.unwrap()).unwrap()
 }
 

@@ -80,9 +80,10 @@ fn of_several_creations_at_once_one_succeeds() {
 #[test]
 fn a_backup_moves_a_service_between_all_logs() {
     let (site, dir) = (site!(), tempfile::tempdir().unwrap());
-    let journal =
-        Ledger::new(Journal::open(dir.path().join("first"), JournalOptions::default()).unwrap())
-            .unwrap();
+    let journal = Ledger::new(
+        Journal::open_or_create(dir.path().join("first"), JournalOptions::default()).unwrap(),
+    )
+    .unwrap();
     for text in ["a", &"b".repeat(1_200_000), &"c".repeat(1_200_000)] {
         write(&journal, text);
     }

@@ -26,7 +26,7 @@ use crate::transport::identity::Identity;
 use crate::transport::renewal::{IdentityFiles, Renewal};
 use crate::transport::tls::Tls;
 
-/// Builds a member. The same three calls bootstrap a cluster, restart a member, and start a new one.
+/// Builds a member. The same three calls restart a member, and start one that the cluster then adds.
 ///
 /// ```no_run
 /// # use proposer_raft::{Key, MemberId, Raft};
@@ -40,8 +40,8 @@ use crate::transport::tls::Tls;
 /// | to | call |
 /// |---|---|
 /// | start or restart a member | [`members`](Self::members), [`dir`](Self::dir) and [`open`](Self::open) |
+/// | create an empty cluster | [`open_or_create`](Self::open_or_create) in place of `open`, at the first start of all first members |
 /// | give all members the same settings but their address | [`Raft::builder_at`] in place of [`Raft::builder`] |
-/// | never begin empty after all directories were lost | also [`forbid_empty_bootstrap`](Self::forbid_empty_bootstrap) |
 /// | continue with the data of a journal | also [`take_over_from`](Self::take_over_from) |
 /// | start a new cluster from a backup | also [`backup`](Self::backup) |
 /// | encrypt the directory | also [`key`](Self::key) |
@@ -70,6 +70,7 @@ pub(crate) struct Settings {
     backup: Option<PathBuf>,
     backup_key: Option<Key>,
     takes_over: bool,
+    /// Whether the member refuses to take part in the bootstrap of an empty cluster.
     forbids_empty: bool,
     /// The member that must have the journal.
     founder: Option<MemberId>,
@@ -133,34 +134,23 @@ impl<T: Payload> RaftBuilder<T> {
         self
     }
 
-    /// Forbids bootstrapping an empty cluster. Use it for every start but the first: if all members lose their directories, or start
-    /// without their volumes, they would otherwise begin empty and acknowledge writes.
-    ///
-    /// A member without data then waits, has no state, and logs what the operator can do. It still starts from a [backup](Self::backup),
-    /// takes part in a [takeover](Self::take_over_from), and can be [added](Raft::add_member). One first member with this setting suffices
-    /// to prevent an empty cluster.
-    pub const fn forbid_empty_bootstrap(mut self) -> Self {
-        self.settings.forbids_empty = true;
-        self
-    }
-
     /// Like [`open`](Self::open), but only [`Raft::init`] bootstraps a cluster.
     #[doc(hidden)]
     pub fn open_for_init(self) -> Result<Raft<T>, StartError> {
         self.settings.refuse_backup()?;
-        let raft = self.forbid_empty_bootstrap().open()?;
+        let raft = self.open()?;
         raft.shared.awaits_init.store(true, Ordering::Relaxed);
         Ok(raft)
     }
 
-    /// Returns a member that bootstraps a cluster of the [listed members](Self::members), joins it, or continues where it stopped.
+    /// Returns a member that continues where it stopped. It never bootstraps an empty cluster, so members that have all lost their
+    /// directories, or start without their volumes, acknowledge no write.
     ///
-    /// The cluster is bootstrapped once **all** listed members run with empty storage. After that, the log alone defines the members, so
-    /// the list never undoes a removal. A member that has lost its storage bootstraps no second cluster, unless the list names no other
-    /// member. It stops when the others tell it what it has forgotten. If all members have lost their storage, only
-    /// [`forbid_empty_bootstrap`](Self::forbid_empty_bootstrap) prevents a second cluster.
+    /// A member without data waits, has no state, and logs what the operator can do. It gets a state from [`Raft::add_member`] or
+    /// [`Raft::replace_member`], from a [backup](Self::backup), or from a [takeover](Self::take_over_from).
     ///
-    /// A later member waits for [`Raft::add_member`] or [`Raft::replace_member`].
+    /// Once there is a cluster, the log alone defines the members, so the [list](Self::members) never undoes a removal. A member that has
+    /// lost its storage stops when the others tell it what it has forgotten.
     ///
     /// Use it if your program has settings of its own. Otherwise, `StoreSettings` of `store-cli` opens the member for you.
     ///
@@ -168,6 +158,22 @@ impl<T: Payload> RaftBuilder<T> {
     /// If a setting is missing or contradicts another one; if the list lacks this member, or contains an ID or an address twice; if the
     /// certificate or the storage cannot be read, or the key is wrong; or if the address is in use.
     pub fn open(mut self) -> Result<Raft<T>, StartError> {
+        self.settings.forbids_empty = true;
+        self.open_listed()
+    }
+
+    /// Like [`open`](Self::open), but bootstraps an empty cluster of the [listed members](Self::members) if none of them has data.
+    ///
+    /// Use it for the first start of a cluster, and in tests. The cluster is bootstrapped once **all** listed members run with empty
+    /// storage, and none of them was started with `open`.
+    ///
+    /// # Errors
+    /// Like [`open`](Self::open).
+    pub fn open_or_create(self) -> Result<Raft<T>, StartError> {
+        self.open_listed()
+    }
+
+    fn open_listed(mut self) -> Result<Raft<T>, StartError> {
         self.settings.find_id()?;
         let list = self.settings.list()?;
         let list = list.ok_or_else(|| invalid("`open` needs `members`"))?;
@@ -188,8 +194,8 @@ impl<T: Payload> RaftBuilder<T> {
 impl<T: Payload> RaftBuilder<T> {
     /// Continues with the journal of the named member, as [`take_over`](Self::take_over) describes.
     ///
-    /// Prefer this method, because a wrong directory or a missing volume cannot bootstrap an empty cluster: the named member does not start
-    /// without data, unless it is given a [backup](Self::backup).
+    /// Prefer this method, because it reports a wrong directory or a missing volume at once: the named member does not start without
+    /// data, unless it is given a [backup](Self::backup).
     pub const fn take_over_from(mut self, member: MemberId) -> Self {
         self.settings.founder = Some(member);
         self.take_over()
@@ -205,7 +211,7 @@ impl<T: Payload> RaftBuilder<T> {
     /// Only one member may have data. If two have a journal, even copies of the same one, no cluster is bootstrapped. Their warnings, and
     /// the errors of their reads and commands, name both directories. A journal never joins a cluster that already exists.
     ///
-    /// If no member has a journal, they bootstrap an empty cluster. If you expect one, use [`take_over_from`](Self::take_over_from).
+    /// If no member has a journal, they wait. With [`open_or_create`](Self::open_or_create), they bootstrap an empty cluster.
     pub const fn take_over(mut self) -> Self {
         self.settings.takes_over = true;
         self
@@ -310,7 +316,7 @@ impl<T: Payload> RaftBuilder<T> {
     /// continues where it stopped. It also continues with the state of a `Journal` whose directory is the
     /// [`storage`](Self::storage), or is [taken over](Self::take_over).
     ///
-    /// Prefer it to [`open`](Self::open) if the other members are not known yet, and a lone first member must be an explicit choice.
+    /// Prefer it to [`open_or_create`](Self::open_or_create) if the other members are not known yet.
     /// Use it only once for each cluster. A member that has lost its storage would begin another cluster: replace it with a new one.
     ///
     /// # Errors
@@ -319,7 +325,7 @@ impl<T: Payload> RaftBuilder<T> {
         self.settings.find_id()?;
         if self.settings.list()?.is_some_and(|list| list.len() > 1) {
             return Err(invalid(
-                "`bootstrap` creates a cluster of one member; use `open` with a list of several",
+                "`bootstrap` creates a cluster of one member; use `open_or_create` with a list of several",
             ));
         }
         self.build(Begin::Bootstrap)

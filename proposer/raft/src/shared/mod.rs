@@ -322,8 +322,8 @@ impl MemberState {
         } else if self.forbids_empty.load(Ordering::Relaxed) {
             "this member belongs to no cluster yet, and may not bootstrap an empty one. If it had data, check that its volume is mounted, and \
              that the path is right. If it is new, let the leader add it, or let it replace the member whose volume is lost. If all members \
-             have lost their data, start them from a backup, which gives up all later writes. Only if the cluster has never existed, allow an \
-             empty one for the first start"
+             have lost their data, start them from a backup, which gives up all later writes. Only if the cluster has never existed, start all \
+             first members once with `RaftBuilder::open_or_create`"
         } else {
             "this member belongs to no cluster yet. If it had data, check that its volume is mounted, and that the path is right. If it is \
              new, let the leader add it. If the cluster is new, start all first members; without a backup, they begin with no data"

@@ -83,7 +83,7 @@ fn a_start_from_a_backup_names_the_file_and_its_version() {
         lines.count()
     };
 
-    let journal = Journal::open(path("journal"), JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(path("journal"), JournalOptions::default()).unwrap();
     Store::<Jobs>::new(journal.bootstrap_from(path("old.backup"))).unwrap();
     assert_eq!(warnings(), 1);
     let member = Raft::builder(ONE).transport(InProcess::new().member("one"));

@@ -43,8 +43,11 @@ fn refusal(backup: &[u8]) -> String {
 #[test]
 fn the_backup_of_a_journal_has_its_current_key() {
     let dir = tempfile::tempdir().unwrap();
-    let journal =
-        Journal::open_encrypted(dir.path().join("log"), JournalOptions::default(), &key(1));
+    let journal = Journal::open_or_create_encrypted(
+        dir.path().join("log"),
+        JournalOptions::default(),
+        &key(1),
+    );
     let journal = std::sync::Arc::new(journal.unwrap());
     let (store, file) = (
         Store::<Jobs>::new(journal.clone()).unwrap(),

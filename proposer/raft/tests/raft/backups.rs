@@ -33,8 +33,8 @@ fn start(cluster: &Cluster, id: MemberId, backup: Option<&Path>) -> Node {
             .members(&FIRST)
             .backup(file)
             .backup_key(&key(1))
-            .open(),
-        None => member.members(&FIRST).open(),
+            .open_or_create(),
+        None => member.members(&FIRST).open_or_create(),
     });
     started.unwrap()
 }
@@ -207,7 +207,7 @@ fn an_unusable_backup_fails_the_start_and_leaves_the_storage_empty() {
 
     fs::write(&file, whole).unwrap();
     fs::remove_dir_all(&storage).unwrap();
-    let journal = Journal::open(&storage, JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(&storage, JournalOptions::default()).unwrap();
     drop(Store::<Jobs>::new(Arc::new(journal)).unwrap());
     let error = start(1).unwrap_err().to_string();
     assert!(error.contains("a single node wrote this"), "{error}");

@@ -56,7 +56,7 @@ fn the_calls_come_in_pairs_during_a_takeover() {
         [(); 2].map(|()| tempfile::tempdir().unwrap()),
         InProcess::new(),
     );
-    let journal = Journal::open(&dirs[0], JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(&dirs[0], JournalOptions::default()).unwrap();
     Store::<Jobs>::new(journal).unwrap().close();
     let list = [(ONE, "one"), (TWO, "two")];
     let members = [0, 1].map(|at| {
@@ -65,7 +65,10 @@ fn the_calls_come_in_pairs_during_a_takeover() {
             .members(&list)
             .dir(&dirs[at])
             .take_over_from(ONE);
-        let raft = member.transport(network.member(address)).open().unwrap();
+        let raft = member
+            .transport(network.member(address))
+            .open_or_create()
+            .unwrap();
         let calls = Arc::new(Calls::default());
         raft.start(calls.clone()).unwrap();
         (raft, calls)

@@ -322,7 +322,8 @@ fn a_single_node_becomes_the_first_member_in_place() {
     let dir = tempfile::tempdir().unwrap();
     for _ in 0..2 {
         // The second time, most of the log is in the journal's saved state.
-        let journal = Arc::new(Journal::open(dir.path(), JournalOptions::default()).unwrap());
+        let journal =
+            Arc::new(Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap());
         let store = Store::<Jobs>::new(Arc::clone(&journal)).unwrap();
         for number in 0..10 {
             let id = format!("{}-{number}", store.view().version());
@@ -336,9 +337,10 @@ fn a_single_node_becomes_the_first_member_in_place() {
             move |id| Storage::open(dir.join(if id == ONE { "" } else { "second" })).unwrap();
         Cluster::start_with(1, move |id, member| member.storage(storage(id)), Store::new)
     };
-    let before = Store::<Jobs>::new(Journal::open(dir.path(), JournalOptions::default()).unwrap())
-        .unwrap()
-        .view();
+    let before =
+        Store::<Jobs>::new(Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap())
+            .unwrap()
+            .view();
     for _ in 0..2 {
         let view = start().leader().store.view();
         assert_eq!(
@@ -373,7 +375,7 @@ fn a_single_node_becomes_the_first_member_in_place() {
 #[test]
 fn a_failed_start_releases_the_directory() {
     let dir = tempfile::tempdir().unwrap();
-    let open = || Journal::open(dir.path(), JournalOptions::default()).unwrap();
+    let open = || Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
     drop(Store::<Jobs>::new(open()).unwrap());
     let network = InProcess::new();
     for _ in 0..20 {

@@ -61,7 +61,7 @@ impl Replicas for Trio {
             .transport(self.0.member(ADDRESSES[replica]))
             .storage(Storage::in_memory().unwrap())
             .options(options)
-            .open()
+            .open_or_create()
             .unwrap()
     }
 

@@ -112,7 +112,7 @@ fn create(store: &Store<Jobs>, numbers: std::ops::Range<usize>) {
 /// Writes the directory of a member. It may have begun as that of a journal, and may have purged its log.
 fn record(dir: &Path, key: Option<&Key>, was_journal: bool, is_compacted: bool) {
     let first = if was_journal {
-        let journal = Journal::open(dir, JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(dir, JournalOptions::default()).unwrap();
         let store = Store::new(journal).unwrap();
         create(&store, 0..2);
         store.close();

@@ -26,7 +26,7 @@ fn a_journal_goes_on() {
     };
     for left in 0..5 {
         let (dir, key) = (tempfile::tempdir().unwrap(), Key::generate().unwrap());
-        let journal = Arc::new(Journal::open(&dir, options.clone()).unwrap());
+        let journal = Arc::new(Journal::open_or_create(&dir, options.clone()).unwrap());
         let store = Store::<Jobs>::new(Arc::clone(&journal)).unwrap();
         descriptors.take_all_but(left);
         for job in 0..20 {
@@ -51,8 +51,9 @@ fn a_journal_goes_on() {
         );
         journal.set_key(Some(&key)).unwrap();
         store.close();
-        let store =
-            Store::<Jobs>::new(Journal::open_encrypted(&dir, options.clone(), &key).unwrap());
+        let store = Store::<Jobs>::new(
+            Journal::open_or_create_encrypted(&dir, options.clone(), &key).unwrap(),
+        );
         assert_eq!(store.unwrap().view().len::<Job>(), 20);
     }
 }

@@ -52,11 +52,11 @@ fn open(
     let mut member = Raft::builder(id).transport(InProcess::new().member("here"));
     member = match (place, has(Setting::Key)) {
         (Place::Journal, false) => {
-            return Store::new(Journal::open(dir, JournalOptions::default())?);
+            return Store::new(Journal::open_or_create(dir, JournalOptions::default())?);
         }
         (Place::Journal, true) => {
             let options = JournalOptions::default();
-            return Store::new(Journal::open_encrypted(dir, options, &key)?);
+            return Store::new(Journal::open_or_create_encrypted(dir, options, &key)?);
         }
         (Place::Dir, false) => member.dir(dir),
         (Place::Dir, true) => member.dir(dir).key(&key),

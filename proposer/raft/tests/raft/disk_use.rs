@@ -85,7 +85,7 @@ impl Machines {
                 history_entries_kept: ENTRIES_KEPT,
                 ..JournalOptions::default()
             };
-            let journal = Journal::open(self.path(place), options).unwrap();
+            let journal = Journal::open_or_create(self.path(place), options).unwrap();
             return (Store::new(journal).unwrap(), None);
         }
         let options = RaftOptions {
@@ -102,7 +102,7 @@ impl Machines {
                 .transport(transport)
                 .storage(storage)
                 .options(options)
-                .open()
+                .open_or_create()
                 .unwrap(),
         );
         (Store::new(Arc::clone(&member)).unwrap(), Some(member))

@@ -105,7 +105,8 @@ fn a_token_grows_in_a_restore_of_objects_on_a_journal_and_when_that_becomes_a_cl
 
     let mut saved = Vec::new();
     store.save(&mut saved).unwrap();
-    let journal = || Journal::open(dir.path().join("1"), JournalOptions::default()).unwrap();
+    let journal =
+        || Journal::open_or_create(dir.path().join("1"), JournalOptions::default()).unwrap();
     let single = Store::new(journal()).unwrap();
     single.restore(&*saved).unwrap();
     check(&single, "a restore onto a journal");

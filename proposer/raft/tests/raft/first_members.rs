@@ -44,7 +44,7 @@ fn assert_founds_nothing(cluster: &Cluster, list: &[(MemberId, &str)]) -> Store<
             .members(list)
             .transport(transport)
             .storage(storage.clone())
-            .open()
+            .open_or_create()
     });
     let store = first.unwrap().store.clone();
     until("several attempts", || {
@@ -72,7 +72,9 @@ fn a_lost_disk_founds_no_second_cluster() {
     cluster.stop(ONE);
 
     // Two empty members are a majority.
-    let second = cluster.restart_with(TWO, |member| member.members(&FIRST).storage(empty()).open());
+    let second = cluster.restart_with(TWO, |member| {
+        member.members(&FIRST).storage(empty()).open_or_create()
+    });
     second.unwrap();
     let first = assert_founds_nothing(&cluster, &FIRST);
     cluster.reconnect(THREE);
@@ -98,7 +100,7 @@ fn a_removal_lasts() {
 fn members_with_different_lists_found_nothing() {
     let cluster = in_memory(0, RaftOptions::default());
     cluster
-        .restart_with(TWO, |member| member.members(&FIRST).open())
+        .restart_with(TWO, |member| member.members(&FIRST).open_or_create())
         .unwrap();
     assert_founds_nothing(&cluster, &FIRST[..2]);
 }
@@ -113,8 +115,8 @@ fn settings_that_are_missing_or_would_have_no_effect_are_refused() {
             .storage(empty())
     };
     for (built, expected) in [
-        (whole().open(), "`open` needs `members`"),
-        (bare().members(&FIRST).open(), "needs `dir`"),
+        (whole().open_or_create(), "`open` needs `members`"),
+        (bare().members(&FIRST).open_or_create(), "needs `dir`"),
         (bare().dir(&dir).join(), "needs its address"),
         (whole().dir(&dir).join(), "`dir` has no use"),
         (whole().key(&key).join(), "`key` does not apply"),
@@ -156,7 +158,7 @@ fn a_wrong_list_or_directory_is_explained() {
         let error = Raft::<Changes<Jobs>>::builder(ONE)
             .members(&list)
             .dir(&dir)
-            .open()
+            .open_or_create()
             .unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }

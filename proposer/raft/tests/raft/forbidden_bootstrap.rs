@@ -1,10 +1,10 @@
-//! Members that may not bootstrap an empty cluster.
+//! `open` bootstraps no empty cluster.
 
 use std::path::Path;
 use std::time::Duration;
 
 use proposer::{Journal, JournalOptions};
-use proposer_raft::{MemberId, RaftBuilder, RaftOptions};
+use proposer_raft::{MemberId, Raft, RaftBuilder, RaftOptions, StartError};
 use store_core::{Changes, Read as _, Store};
 
 use crate::support::*;
@@ -12,9 +12,10 @@ use crate::support::*;
 const FIRST: [(MemberId, &str); 3] = [(ONE, "member-1"), (TWO, "member-2"), (THREE, "member-3")];
 
 type Builder = RaftBuilder<Changes<Jobs>>;
+type Opened = Result<Raft<Changes<Jobs>>, StartError>;
 
 /// Starts the first members in directories below `dir`. Their reads soon fail with their reason.
-fn start(dir: &Path, size: usize, configure: impl Fn(MemberId, Builder) -> Builder) -> Cluster {
+fn start(dir: &Path, size: usize, open: impl Fn(MemberId, Builder) -> Opened) -> Cluster {
     let (dir, commit_timeout) = (dir.to_owned(), Duration::from_millis(500));
     let usual = move |id: MemberId, it: Builder| {
         let options = RaftOptions {
@@ -25,7 +26,7 @@ fn start(dir: &Path, size: usize, configure: impl Fn(MemberId, Builder) -> Build
     };
     let cluster = Cluster::start_with(0, usual, Store::new);
     for (id, _) in &FIRST[..size] {
-        let open = |it: Builder| configure(*id, it.members(&FIRST[..size])).open();
+        let open = |it: Builder| open(*id, it.members(&FIRST[..size]));
         cluster.restart_with(*id, open).unwrap();
     }
     cluster
@@ -40,20 +41,20 @@ fn assert_all_have(cluster: &Cluster, job: &str) {
 
 /// After all volumes were lost, an empty cluster acknowledged writes.
 #[test]
-fn one_member_with_the_setting_prevents_an_empty_cluster() {
+fn one_member_that_only_opens_prevents_an_empty_cluster() {
     for (size, forbidding) in [(1, ONE), (3, ONE), (3, THREE)] {
         let dir = tempfile::tempdir().unwrap();
         let cluster = start(dir.path(), size, |id, it| {
             if id == forbidding {
-                it.forbid_empty_bootstrap()
+                it.open()
             } else {
-                it
+                it.open_or_create()
             }
         });
         until("the founder's reason", || {
             let read = cluster.member(ONE).store.view_latest().wait();
             let error = read.expect_err("a cluster was bootstrapped").to_string();
-            error.contains("may not bootstrap an empty").then_some(())
+            error.contains("open_or_create`").then_some(())
         });
         for member in cluster.members() {
             assert!(!member.store.view().has_state() && member.raft.cluster_id().is_none());
@@ -62,22 +63,21 @@ fn one_member_with_the_setting_prevents_an_empty_cluster() {
 }
 
 #[test]
-fn a_restart_a_backup_and_an_addition_work_with_the_setting() {
+fn a_restart_a_backup_and_an_addition_work_with_open() {
     for size in [1, 3] {
         let dir = tempfile::tempdir().unwrap();
         let [old, new, file] = ["old", "new", "backup"].map(|name| dir.path().join(name));
-        start(&old, size, |_, it| it).create("kept");
-        let restarted = start(&old, size, |_, it| it.forbid_empty_bootstrap());
+        start(&old, size, |_, it| it.open_or_create()).create("kept");
+        let restarted = start(&old, size, |_, it| it.open());
         assert_all_have(&restarted, "kept");
         let backup = || restarted.leader().store.backup().to_file(&file).wait();
         until("a backup", || backup().ok());
 
         let restored = start(&new, size, |id, it| {
-            let it = it.forbid_empty_bootstrap();
-            if id == ONE { it.backup(&file) } else { it }
+            if id == ONE { it.backup(&file) } else { it }.open()
         });
         let list = [(FOUR, "member-4")];
-        let open = |it: Builder| it.members(&list).forbid_empty_bootstrap().open();
+        let open = |it: Builder| it.members(&list).open();
         restored.restart_with(FOUR, open).unwrap();
         let add = || restored.leader().raft.add_member(FOUR, "member-4").wait();
         until("the addition", || add().ok());
@@ -86,19 +86,17 @@ fn a_restart_a_backup_and_an_addition_work_with_the_setting() {
 }
 
 #[test]
-fn a_takeover_works_with_the_setting() {
+fn a_takeover_works_with_open() {
     for (size, owner) in [(1, ONE), (3, TWO)] {
         let dir = tempfile::tempdir().unwrap();
-        let journal = Journal::open(
+        let journal = Journal::open_or_create(
             dir.path().join(owner.to_string()),
             JournalOptions::default(),
         );
         let store = Store::<Jobs>::new(journal.unwrap()).unwrap();
         store.update(|tx| tx.create(Job::new("kept"))).unwrap();
         store.close();
-        let cluster = start(dir.path(), size, |_, it| {
-            it.take_over().forbid_empty_bootstrap()
-        });
+        let cluster = start(dir.path(), size, |_, it| it.take_over().open());
         assert_all_have(&cluster, "kept");
     }
 }

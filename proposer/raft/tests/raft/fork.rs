@@ -127,11 +127,13 @@ fn a_child_is_refused_and_leaves_its_parent_alone() {
     let dir = tempfile::tempdir().unwrap();
     let [of_store, alone] = ["store", "alone"].map(|name| dir.path().join(name));
     let options = JournalOptions::default;
-    assert_child_is_refused(&Store::new(Journal::open(of_store, options()).unwrap()).unwrap());
+    assert_child_is_refused(
+        &Store::new(Journal::open_or_create(of_store, options()).unwrap()).unwrap(),
+    );
     assert_child_is_refused(&in_memory(1, RaftOptions::default()).leader().store);
 
     let (journal, recorder) = (
-        Journal::open(&alone, options()).unwrap(),
+        Journal::open_or_create(&alone, options()).unwrap(),
         Recorder::new().into(),
     );
     journal
@@ -143,7 +145,7 @@ fn a_child_is_refused_and_leaves_its_parent_alone() {
         journal.stop();
         is_refused
     }));
-    let again = Journal::<Blob>::open(&alone, options());
+    let again = Journal::<Blob>::open_or_create(&alone, options());
     assert!(matches!(again, Err(StartError::Locked { .. })), "{again:?}");
 }
 
@@ -182,7 +184,7 @@ fn a_journal_that_starts_after_the_fork_belongs_to_the_child() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    let open = || Journal::open(&dir, JournalOptions::default()).unwrap();
+    let open = || Journal::open_or_create(&dir, JournalOptions::default()).unwrap();
     let mut journal = Some(open());
     assert!(in_child(|| {
         let store = Store::<Jobs>::new(journal.take().unwrap()).unwrap();

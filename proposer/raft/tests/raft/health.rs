@@ -121,7 +121,7 @@ fn a_journal_logs_a_failing_checkpoint_once() {
     tracing_subscriber::fmt()
         .with_writer(Arc::new(log.reopen().unwrap()))
         .init();
-    let journal = Arc::new(Journal::open(&dir, JournalOptions::default()).unwrap());
+    let journal = Arc::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap());
     let store = Store::<Jobs>::new(Arc::clone(&journal)).unwrap();
     store.update(|tx| tx.create(Job::new("first"))).unwrap();
     std::fs::create_dir(dir.path().join("state.part")).unwrap();
@@ -163,7 +163,7 @@ fn both_logs_show_their_flushes_their_size_and_their_checkpoints() {
         history_entries_kept: 0,
         ..JournalOptions::default()
     };
-    let journal = Arc::new(Journal::open(dir.path().join("journal"), options).unwrap());
+    let journal = Arc::new(Journal::open_or_create(dir.path().join("journal"), options).unwrap());
     check_log(&Store::new(Arc::clone(&journal)).unwrap(), &|| {
         drop(journal.compact_now());
     });

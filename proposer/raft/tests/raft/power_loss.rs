@@ -118,7 +118,8 @@ impl Program<'_> {
     fn prepare(&mut self) {
         let dir = dir_of(&self.run.dir, ONE);
         let journal = |dir: &Path| {
-            let journal = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
+            let journal =
+                Arc::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap());
             (Store::<Jobs>::new(Arc::clone(&journal)).unwrap(), journal)
         };
         if self.run.promised().is_founded && self.run.random.one_in(4) {
@@ -157,12 +158,12 @@ impl Program<'_> {
             .map(|id| (*id, format!("member-{id}")))
             .collect();
         let open = |member: RaftBuilder<_>| match self.origin {
-            Origin::Journal => member.members(&list).take_over().open(),
+            Origin::Journal => member.members(&list).take_over().open_or_create(),
             Origin::Backup => member
                 .members(&list)
                 .backup(self.run.dir.join("backup"))
-                .open(),
-            Origin::Nothing => member.members(&list).open(),
+                .open_or_create(),
+            Origin::Nothing => member.members(&list).open_or_create(),
         };
         self.cluster.restart_with(id, open).unwrap();
     }

@@ -176,7 +176,7 @@ impl Replica<Blob> for Large {
 
 /// Checks after how many megabytes of log both logs save a state of this size for the first and for the second time.
 fn assert_intervals(dir: &Path, bytes: u64, intervals: [usize; 2]) {
-    let journal = Journal::open(dir.join("journal"), JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(dir.join("journal"), JournalOptions::default()).unwrap();
     let member = Raft::builder(ONE).transport(InProcess::new().member("one"));
     let member = member.storage(Storage::open(dir.join("member")).unwrap());
     let member = member.bootstrap().unwrap();

@@ -35,7 +35,7 @@ struct Known {
 }
 
 fn open_journal(dir: &Path) -> Result<Store<Ledger>, StartError> {
-    Store::new(Journal::open(dir, JournalOptions::default())?)
+    Store::new(Journal::open_or_create(dir, JournalOptions::default())?)
 }
 
 impl Service {
@@ -72,7 +72,7 @@ fn write_journal(dir: &Path) -> Known {
 }
 
 fn compact(dir: &Path) {
-    let journal = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
+    let journal = Arc::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap());
     let _store = Store::<Ledger>::new(Arc::clone(&journal)).unwrap();
     journal.compact_now().unwrap();
 }
@@ -207,7 +207,7 @@ fn the_cluster_begins_with_the_state_alone() {
     let dir = base.path().join("1");
     {
         // The log keeps the entries of a table that the program no longer has.
-        let journal = Arc::new(Journal::open(&dir, JournalOptions::default()).unwrap());
+        let journal = Arc::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap());
         let store = Store::<Jobs>::new(Arc::clone(&journal)).unwrap();
         store.update(|tx| tx.create(Job::new("old"))).unwrap();
         store.update(|tx| tx.delete::<Job>("old")).unwrap();

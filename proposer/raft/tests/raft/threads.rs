@@ -18,8 +18,9 @@ fn the_directory_is_free_after_any_close() {
         let base = tempfile::tempdir().unwrap();
         let dir = base.path().join("1");
         let cluster = on_disk(round % 2, base.path(), RaftOptions::default());
-        let journal =
-            || Store::new(Journal::open(&dir, JournalOptions::default()).unwrap()).unwrap();
+        let journal = || {
+            Store::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap()).unwrap()
+        };
         let store = cluster
             .members()
             .pop()
@@ -75,7 +76,8 @@ fn what_a_main_thread_can_write_is_replayed_saved_and_loaded() {
         let base = tempfile::tempdir().unwrap();
         let dir = base.path().join("1");
         for start in 0..3 {
-            let journal = Arc::new(Journal::open(&dir, JournalOptions::default()).unwrap());
+            let journal =
+                Arc::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap());
             let store = Store::<Rows>::new(Arc::clone(&journal)).unwrap();
             for id in (0..6).filter(|_| start == 0) {
                 store

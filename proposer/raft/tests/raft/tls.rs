@@ -106,7 +106,7 @@ fn a_member_listens_at_another_address_than_the_listed_one() {
             .listen("[::]:1")
             .transport(Authority::new().transport()),
     ] {
-        let error = wrong.open().unwrap_err().to_string();
+        let error = wrong.open_or_create().unwrap_err().to_string();
         assert!(error.contains("`listen`"), "{error}");
     }
     let (local, raft) = until("a free port", || {
@@ -116,7 +116,7 @@ fn a_member_listens_at_another_address_than_the_listed_one() {
             .unwrap();
         Some((
             local,
-            std::sync::Arc::new(member().listen(local.to_string()).open().ok()?),
+            std::sync::Arc::new(member().listen(local.to_string()).open_or_create().ok()?),
         ))
     });
     let _store = Store::<Jobs>::new(raft.clone()).unwrap();

@@ -71,7 +71,7 @@ fn lose_power(dir: &Path) {
 }
 
 fn start(dir: &Path) -> Result<(Journal<Blob>, Arc<Recorder>), StartError> {
-    let journal = Journal::open(dir, JournalOptions::default())?;
+    let journal = Journal::open_or_create(dir, JournalOptions::default())?;
     let recorder = Arc::new(Recorder::new());
     journal.start(recorder.clone())?;
     Ok((journal, recorder))

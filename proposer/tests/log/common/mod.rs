@@ -36,8 +36,8 @@ pub(crate) fn encrypt() {
 
 fn open(dir: &Path, options: JournalOptions) -> Result<Journal<Blob>, StartError> {
     KEY.with_borrow(|key| match key {
-        Some(key) => Journal::open_encrypted(dir, options, key),
-        None => Journal::open(dir, options),
+        Some(key) => Journal::open_or_create_encrypted(dir, options, key),
+        None => Journal::open_or_create(dir, options),
     })
 }
 

@@ -61,7 +61,7 @@ pub async fn start(dir: &Path) -> Result<Vec<Member>> {
     for (id, _) in &first {
         let dir = dir.join(format!("ours-{id}"));
         authority.certify(&dir)?;
-        let store = Store::new(Raft::builder(*id).members(&first).dir(dir).open()?)?;
+        let store = Store::new(Raft::builder(*id).members(&first).dir(dir).open_or_create()?)?;
         members.push(Member(Commands::new(&store), store));
     }
     members[0].put(0, String::new()).await?;

@@ -70,7 +70,8 @@ impl<D: Database> Durable for D {
 
 pub(super) fn open(system: &str, dir: &Path) -> Result<Box<dyn Durable>> {
     let path = dir.join(system);
-    let journal = || Store::new(Journal::open(&path, JournalOptions::default())?).map(Ours);
+    let journal =
+        || Store::new(Journal::open_or_create(&path, JournalOptions::default())?).map(Ours);
     Ok(match system {
         "journal" => Box::new(journal()?),
         "tasks" => Box::new(Tasks(journal()?)),
@@ -97,7 +98,10 @@ fn leader(dir: &Path) -> Result<Ours> {
             authority.certify(&dir)?;
         }
         stores.push(Store::new(
-            Raft::builder(*id).members(&members).dir(&dir).open()?,
+            Raft::builder(*id)
+                .members(&members)
+                .dir(&dir)
+                .open_or_create()?,
         )?);
     }
     for _ in 0..6_000 {

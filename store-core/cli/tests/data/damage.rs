@@ -183,8 +183,8 @@ fn open(dir: &Path, key: Option<&Key>) -> Result<Log, StartError> {
         ..JournalOptions::default()
     };
     match key {
-        Some(key) => Journal::open_encrypted(dir, options, key),
-        None => Journal::open(dir, options),
+        Some(key) => Journal::open_or_create_encrypted(dir, options, key),
+        None => Journal::open_or_create(dir, options),
     }
 }
 

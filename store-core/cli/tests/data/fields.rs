@@ -70,7 +70,8 @@ fn listed(report: &str) -> Vec<&str> {
 #[test]
 fn each_command_counts_the_current_objects_that_have_a_dropped_field() {
     let site = Site::new();
-    let journal = Arc::new(Journal::open(site.path("data"), JournalOptions::default()).unwrap());
+    let journal =
+        Arc::new(Journal::open_or_create(site.path("data"), JournalOptions::default()).unwrap());
     let store = Store::new(Arc::clone(&journal)).unwrap();
     for id in 0..4 {
         put(&store, id, &json!({"zone": {"name": "a"}}));

@@ -142,7 +142,8 @@ where
         let fields = report.lines().filter(|line| line.contains("  pod."));
         return fields.map(str::to_owned).collect();
     }
-    let log = Arc::new(Journal::open(site.path("data"), JournalOptions::default()).unwrap());
+    let log =
+        Arc::new(Journal::open_or_create(site.path("data"), JournalOptions::default()).unwrap());
     let options = StoreOptions {
         clock: Arc::new(|| SystemTime::UNIX_EPOCH),
         ..StoreOptions::default()

@@ -66,7 +66,8 @@ fn check_history(site: &Site, dir: &str, exports: &[String]) {
 #[test]
 fn a_journal_shows_each_version_since_its_compaction() {
     let site = Site::new();
-    let journal = Arc::new(Journal::open(site.path("data"), JournalOptions::default()).unwrap());
+    let journal =
+        Arc::new(Journal::open_or_create(site.path("data"), JournalOptions::default()).unwrap());
     let store = Store::new(Arc::clone(&journal)).unwrap();
     let exports = history(&site, &store, || _ = journal.compact_now().unwrap());
     assert_has(
@@ -156,7 +157,8 @@ fn a_member_leaves_out_an_entry_until_it_is_committed() {
 fn an_encrypted_source_needs_its_key_from_a_file() {
     let (site, key) = (Site::new(), Key::from([0xab; 32]));
     let store = Store::new(
-        Journal::open_encrypted(site.path("data"), JournalOptions::default(), &key).unwrap(),
+        Journal::open_or_create_encrypted(site.path("data"), JournalOptions::default(), &key)
+            .unwrap(),
     )
     .unwrap();
     fill(&store);
@@ -242,7 +244,7 @@ fn after_a_power_loss_the_export_of_a_journal_is_what_a_start_reads() {
         let read = proposer::log::has_log(&dir)
             .then(|| objects(site.run::<Tables>(&format!("export {}", dir.display()))));
         let journal = Arc::new(
-            Journal::open(
+            Journal::open_or_create(
                 &dir,
                 JournalOptions {
                     file_entries_max: 3,

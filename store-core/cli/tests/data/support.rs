@@ -68,7 +68,8 @@ impl Site {
     }
 
     pub(crate) fn journal<S: Schema>(&self) -> Store<S> {
-        Store::new(Journal::open(self.path("data"), JournalOptions::default()).unwrap()).unwrap()
+        Store::new(Journal::open_or_create(self.path("data"), JournalOptions::default()).unwrap())
+            .unwrap()
     }
 
     /// Runs a command, whose paths are relative to the site. Returns its output or its error.

@@ -51,7 +51,10 @@ fn install(zones: &Path, rule: &str) {
 }
 
 fn open<S: Schema>(site: &Site) -> Result<Store<S>, StartError> {
-    Store::new(Journal::open(site.path("data"), JournalOptions::default())?)
+    Store::new(Journal::open_or_create(
+        site.path("data"),
+        JournalOptions::default(),
+    )?)
 }
 
 #[test]

@@ -28,7 +28,7 @@ impl TypedCommand for Order {
 }
 
 pub(crate) async fn serve(port: u16) -> Result<(), Failure> {
-    let store = Store::new(Journal::open("data", JournalOptions::default())?)?;
+    let store = Store::new(Journal::open_or_create("data", JournalOptions::default())?)?;
     store.set_quota(Some(32 << 20));
     let events =
         async |feed: State<Feed<Order, Tables>>, Path(agent): Path<u64>, headers: HeaderMap| {

@@ -75,7 +75,7 @@ fn open<S: Schema>(dir: &Path) -> Store<S> {
         payload_bytes_max: LIMIT,
         ..JournalOptions::default()
     };
-    Store::new(Journal::open(dir, options).unwrap()).unwrap()
+    Store::new(Journal::open_or_create(dir, options).unwrap()).unwrap()
 }
 
 /// Writes note 0 and two notes that belong to it. All have expired, and grow until the log refuses one more byte.

@@ -92,13 +92,13 @@ impl Drop for Worker {
 pub(crate) fn serve(role: &[String]) -> Result {
     match role.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["journal"] => {
-            let journal = Journal::open("journal", JournalOptions::default())?;
+            let journal = Journal::open_or_create("journal", JournalOptions::default())?;
             serve_store(&Store::new(journal)?, None)
         }
         ["member", id, addresses] => {
             let members: Vec<_> = (0..).map(MemberId::new).zip(addresses.split(',')).collect();
             let member = Raft::builder(MemberId::new(id.parse()?));
-            let raft = Arc::new(member.members(&members).dir(id).open()?);
+            let raft = Arc::new(member.members(&members).dir(id).open_or_create()?);
             serve_store(&Store::new(Arc::clone(&raft))?, Some(&raft))
         }
         ["data", name, ..] => {

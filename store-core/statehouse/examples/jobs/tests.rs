@@ -3,7 +3,7 @@
 use super::*;
 
 fn open(dir: &str) -> Result<Store<Tables>, StartError> {
-    let store = Store::new(Journal::open(dir, JournalOptions::default())?)?;
+    let store = Store::new(Journal::open_or_create(dir, JournalOptions::default())?)?;
     store.set_quota(Some(32 << 20)); // In encoded bytes. For flat structs, this suits 1 GiB of memory.
     Ok(store)
 }

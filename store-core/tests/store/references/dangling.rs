@@ -31,7 +31,7 @@ fn old(name: &str, parent: Option<&str>, spares: &[&str]) -> OldHost {
 }
 
 fn open<S: Schema>(dir: &tempfile::TempDir) -> Store<S> {
-    Store::new(Journal::open(dir, JournalOptions::default()).unwrap()).unwrap()
+    Store::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap()).unwrap()
 }
 
 fn dangling(store: &Store<Monitored>) -> Vec<String> {

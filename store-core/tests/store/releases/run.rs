@@ -9,7 +9,10 @@ use store_core::{Kind, Meta, Query, Read as _, Schema, Store};
 pub(crate) type Durable<S> = Store<S>;
 
 pub(crate) fn open<S: Schema>(dir: &Path) -> Result<Durable<S>, StartError> {
-    Store::new(Arc::new(Journal::open(dir, JournalOptions::default())?))
+    Store::new(Arc::new(Journal::open_or_create(
+        dir,
+        JournalOptions::default(),
+    )?))
 }
 
 /// What the next program finds.
@@ -33,7 +36,7 @@ impl Found {
 
 /// Lets the journal save the state, so that the next program reads this instead of the log.
 pub(crate) fn compact<S: Schema>(dir: &Path) {
-    let log = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
+    let log = Arc::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap());
     let _store = Store::<S>::new(Arc::clone(&log)).unwrap();
     log.compact_now().unwrap();
 }

@@ -20,7 +20,7 @@ fn deleted_objects_are_freed_when_the_history_ends() {
     };
     let dir = tempfile::tempdir().unwrap();
     check(Loopback::with(loopback));
-    check(Journal::open(dir.path(), journal).unwrap());
+    check(Journal::open_or_create(dir.path(), journal).unwrap());
 }
 
 fn check<P: Proposer<Changes<Rows>>>(log: P) {

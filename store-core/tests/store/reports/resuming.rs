@@ -62,7 +62,7 @@ fn the_boundary_of_a_compacted_log_misses_nothing() {
             history_changes_max: 2,
             ..StoreOptions::default()
         };
-        let journal = std::sync::Arc::new(Journal::open(dir.path(), journal).unwrap());
+        let journal = std::sync::Arc::new(Journal::open_or_create(dir.path(), journal).unwrap());
         let store = Store::with_options(std::sync::Arc::clone(&journal), options).unwrap();
         (store, journal)
     };
@@ -87,7 +87,7 @@ fn the_boundary_of_a_compacted_log_misses_nothing() {
 fn a_watch_resumes_right_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     for round in 0..3 {
-        let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+        let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
         let store = Store::<Rows>::new(journal).unwrap();
         assert_eq!(store.view().version().get(), round * 3);
         assert_eq!(refused(&store), 0);

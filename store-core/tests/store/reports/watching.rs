@@ -150,7 +150,7 @@ fn watchers_begin_while_others_write() {
 #[test]
 fn a_predicate_that_changes_the_store_ends_its_watch_alone() {
     let dir = tempfile::tempdir().unwrap();
-    let journal = Journal::open(dir.path(), JournalOptions::default()).unwrap();
+    let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
     check_predicates(&Store::new(journal).unwrap());
     check_predicates(&store());
 }

@@ -77,7 +77,7 @@ fn run(seed: u64) {
 }
 
 fn open(dir: &Path) -> (Log, Store<Tables>) {
-    let log = Arc::new(Journal::open(dir, JournalOptions::default()).unwrap());
+    let log = Arc::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap());
     (Arc::clone(&log), Store::new(log).unwrap())
 }
 

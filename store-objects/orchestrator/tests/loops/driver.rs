@@ -42,7 +42,7 @@ fn assigned(store: &Durable, service: &str) -> Vec<String> {
 #[test]
 fn large_services_do_not_stop_the_loops() {
     let directory = tempfile::tempdir().unwrap();
-    let log = Journal::open(directory.path(), JournalOptions::default()).unwrap();
+    let log = Journal::open_or_create(directory.path(), JournalOptions::default()).unwrap();
     let store = Durable::new(log).unwrap();
     store.update(|tx| tx.create(ready("n1"))).unwrap();
     let create = |service: Service| store.update(|tx| tx.create(service.clone())).unwrap();
@@ -112,7 +112,7 @@ fn the_loops_keep_to_a_small_limit_that_is_declared_or_only_enforced() {
         payload_bytes_max: LOG_BYTES_MAX,
         ..JournalOptions::default()
     };
-    let declared = Store::new(Journal::open(&directory, options).unwrap());
+    let declared = Store::new(Journal::open_or_create(&directory, options).unwrap());
     for store in [declared, Store::new(Minimal::new(LOG_BYTES_MAX))] {
         let store = store.unwrap();
         store.update(|tx| tx.create(ready("n1"))).unwrap();

@@ -83,7 +83,7 @@ pub(super) async fn run(
         .members(&FIRST)
         .transport(Routed(tls, place, routes))
         .storage(storage)
-        .open();
+        .open_or_create();
     let store = Store::new(raft.unwrap()).unwrap();
     // Short, so that clients also repeat commands on other members.
     let mut options = CommandOptions::default();

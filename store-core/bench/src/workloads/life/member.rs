@@ -31,7 +31,7 @@ const CATCH_UP_TIME: Duration = Duration::from_mins(5);
 
 pub(crate) fn serve(role: &str) -> Result<()> {
     if role == JOURNAL {
-        let log = Arc::new(Journal::open(role, JournalOptions::default())?);
+        let log = Arc::new(Journal::open_or_create(role, JournalOptions::default())?);
         let store = Store::new(Arc::clone(&log))?;
         return answer(&store, &|| Ok(log.compact_now().map(drop)?));
     }
@@ -42,7 +42,12 @@ pub(crate) fn serve(role: &str) -> Result<()> {
     }
     let id = |id: &str| MemberId::new(id.parse().expect(VALID));
     let members = MEMBERS.map(|it| (id(it), format!("127.0.0.1:2642{it}")));
-    let log = Arc::new(Raft::builder(id(role)).members(&members).dir(role).open()?);
+    let log = Arc::new(
+        Raft::builder(id(role))
+            .members(&members)
+            .dir(role)
+            .open_or_create()?,
+    );
     let store = Store::new(Arc::clone(&log))?;
     answer(&store, &|| Ok(log.compact_now().wait()?))
 }

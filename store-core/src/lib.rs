@@ -37,6 +37,7 @@
 //! [`Store::restore`]: Store::restore
 //! [`Store::set_quota`]: Store::set_quota
 //! [`Store::submit`]: Store::submit
+//! [`Store::try_view`]: Store::try_view
 //! [`Store::update_async`]: Store::update_async
 //! [`Store::update_in_new_epoch`]: Store::update_in_new_epoch
 //! [`Store::update`]: Store::update

@@ -11,8 +11,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use store_core::{Committed, Position};
-use store_service::http_forms::{ASK, BAD_REQUEST, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
-use store_service::{RequestId, TypedCommand, check_finite};
+use store_service::http_forms::{
+    ASK, BAD_REQUEST, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE,
+};
+use store_service::{FirstUse, RequestId, TypedCommand, check_finite};
 
 use crate::answer::{JSON, Prospect};
 use crate::client::Client;
@@ -27,11 +29,22 @@ pub trait RemoteCommand: Serialize + Sync {
     type Reply: DeserializeOwned;
     /// The type with which the command refuses.
     type Refusal: DeserializeOwned;
+
+    /// Checks that the server would decode the same command. That takes the server's type.
+    #[doc(hidden)]
+    fn check(&self) -> Result<(), String> {
+        Ok(())
+    }
 }
 
 impl<C: TypedCommand> RemoteCommand for C {
     type Reply = C::Reply;
     type Refusal = C::Error;
+
+    fn check(&self) -> Result<(), String> {
+        let encoded = store_core::messagepack::encode_message(self);
+        encoded.map(drop).map_err(|error| error.to_string())
+    }
 }
 
 /// Why a command has no reply, by what has become of it.
@@ -60,8 +73,8 @@ enum Decision {
 impl Client {
     /// Applies a command **exactly once**, and returns its reply with its version. The server must mount `command_route`.
     ///
-    /// It retries with the same ID, on all servers, until the [timeout](crate::ClientOptions::timeout). These retries are always safe. A
-    /// later call with the same ID gets the first reply while the server keeps the receipt, and **runs the command again** after that.
+    /// It retries with the same ID, on all servers, until the [timeout](crate::ClientOptions::timeout). A later call with the same ID
+    /// gets the first reply, or [`SendError::Unknown`] once the receipt is gone. [`RequestId`] has the time limit for an ID from text.
     ///
     /// # Errors
     /// [`SendError`] says whether the command was applied.
@@ -98,6 +111,9 @@ impl Client {
         id: Option<&RequestId>,
         command: &C,
     ) -> Result<Committed<C::Reply>, SendError<C::Refusal>> {
+        command
+            .check()
+            .map_err(|why| SendError::NotApplied(ClientError::Invalid(why)))?;
         let json = check_finite(command).and_then(|()| serde_json::to_vec(command));
         let json = json.map_err(|error| {
             SendError::NotApplied(ClientError::Invalid(format!(
@@ -136,21 +152,27 @@ impl Client {
         let mut retry = Retry::new(self);
         let mut outcome = Outcome::NotApplied;
         let path = path(id).map_err(|error| (outcome, error))?;
-        let (mut since, is_recent) = self.0.version();
-        let mut asks = id.is_some() && !is_recent;
-        // Whether no attempt with a version can have run.
-        let mut may_renew = true;
+        let first_use = id.map(RequestId::first_use);
+        // While this is false, no attempt with a version can have run, so the next one may have a newer version.
+        let may_have_run = || first_use.is_some_and(FirstUse::may_have_run);
+        let (mut known, is_recent) = self.0.version();
+        let mut asks = id.is_some() && !is_recent && !may_have_run();
         let mut may_hurry = true;
         loop {
             let url = retry.url(&path).map_err(|error| (outcome, error))?;
+            let counted = first_use.filter(|_| !asks);
+            let since = counted.map(|it| it.begin(known));
             let attempt = async {
                 // A proxy may repeat a PUT on another server, and would then hide the attempt that has run.
                 let request = retry.request(Method::POST, url).await?;
-                let request = match id {
-                    Some(_) if asks => request.header(SINCE, ASK),
-                    Some(_) => request.header(SINCE, since),
+                let mut request = match since {
+                    Some(since) => request.header(SINCE, since),
+                    None if asks => request.header(SINCE, ASK),
                     None => request,
                 };
+                if id.is_some_and(RequestId::may_be_retry) {
+                    request = request.header(MAYBE_RETRY, "true");
+                }
                 retry
                     .read_json(request.header(CONTENT_TYPE, JSON).body(json.clone()))
                     .await
@@ -172,19 +194,19 @@ impl Client {
                     ));
                 }
                 Some(Outcome::Applied) => return Err((Outcome::Applied, failed.error)),
-                Some(Outcome::NotApplied) => {}
-                None if !failed.may_have_run => {}
+                Some(Outcome::NotApplied) => counted.into_iter().for_each(FirstUse::cancel),
+                None if !failed.may_have_run => counted.into_iter().for_each(FirstUse::cancel),
                 // A route that ignores the header runs each attempt, so the question for a version leaves a doubt, too.
-                Some(Outcome::Unknown) | None => {
-                    outcome = Outcome::Unknown;
-                    may_renew &= asks;
-                }
+                Some(Outcome::Unknown) | None => outcome = Outcome::Unknown,
             }
             // Release 0.2.13 refuses the question. Each answer proves that no earlier question has run.
             let is_answered = asks && (problem.since.is_some() || problem.code == BAD_REQUEST);
-            if let Some(newer) = problem.since.filter(|_| may_renew) {
+            if problem.since.is_some() && !asks && may_have_run() {
+                // The receipt of an earlier attempt may be gone, perhaps of one from an earlier call.
+                outcome = Outcome::Unknown;
+            } else if let Some(newer) = problem.since {
                 self.0.note_version(newer);
-                since = newer;
+                known = newer;
                 failed.prospect = Prospect::Waiting;
                 // If a version is too old twice, that server lags.
                 if !asks && std::mem::take(&mut may_hurry) {

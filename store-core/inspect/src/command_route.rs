@@ -8,7 +8,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, on, post};
 use serde::{Deserialize, Serialize};
 use store_core::{Committed, Kind, Version};
-use store_service::http_forms::{ASK, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
+use store_service::http_forms::{ASK, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
 use store_service::{CommandOptions, Commands, Receipt, RequestId, TypedCommand, latest_version};
 
 use crate::error::{HttpError, UNREADABLE_REPLY, negotiate, wants_json};
@@ -60,7 +60,9 @@ where
         if headers.get(SINCE).is_some_and(|it| it == ASK) {
             return Err(HttpError::version_needed(latest_version(commands).await?));
         }
-        reply(commands.send_since(id, command, since(headers)?).await?)
+        let known = since(headers)?
+            .map(|since| id.used_since(since.get(), headers.contains_key(MAYBE_RETRY)));
+        reply(commands.send(known.as_ref().unwrap_or(id), command).await?)
     };
     negotiate(result.await.into_response(), wants_json(headers))
 }

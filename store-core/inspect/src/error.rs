@@ -176,6 +176,8 @@ impl<E: Refusal> From<CommandError<E>> for HttpError {
                 expired.problem.since = Some(version);
                 expired
             }
+            Cause::AlreadyRun => shown("already-run", Unknown),
+            Cause::Unprotected { .. } => shown("unprotected", Unknown),
             Cause::Refused(_) | Cause::UnreadableRefusal { .. } => {
                 shown(UNREADABLE_REFUSAL, NotApplied)
             }
@@ -213,6 +215,12 @@ impl<E: Refusal> From<CommandError<E>> for HttpError {
 impl From<InvalidRequestId> for HttpError {
     fn from(error: InvalidRequestId) -> Self {
         Self::bad_request(error)
+    }
+}
+
+impl From<store_core::NoState> for HttpError {
+    fn from(_: store_core::NoState) -> Self {
+        PageError::NoState.into()
     }
 }
 

@@ -117,8 +117,9 @@ pub use comparison::tracked::{ReachedState, TrackedState};
 pub use expiry::{expire, expire_with_grace};
 pub use failure::Failure;
 #[doc(hidden)]
-pub use first_use::FirstUse;
 pub use finite::check_finite;
+#[doc(hidden)]
+pub use first_use::FirstUse;
 pub use leading::while_leading;
 pub use proposer::Term;
 pub use receipt::Receipt;

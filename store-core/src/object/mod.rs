@@ -71,8 +71,7 @@ thread_local! {
 /// [exact](Object::ENCODING_IS_EXACT).
 ///
 /// # Correctness
-/// - No stored field changes through interior mutability once the store has the value, not even within its transaction. The log may already
-///   have the bytes, so the change would be lost.
+/// - No stored field changes through interior mutability, because the log would miss the change. The derive refuses such a field.
 /// - The decoded value depends only on the bytes, and includes [`meta`](Object::meta). `jiff::ZonedDateTime` and `chrono::DateTime<Local>`
 ///   break this rule, because they read the machine's time zones. Store an instant beside the zone's name instead.
 /// - Equal values have the same encoding. Otherwise equal replicas have different [digests](crate::Digest).

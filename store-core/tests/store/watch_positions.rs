@@ -455,12 +455,13 @@ fn every_commit_has_the_same_version_everywhere() {
 
 /// A follower installs a complete state instead of single entries. Its watches went on without a sign of the skipped transactions.
 #[test]
-fn an_installed_state_arrives_as_a_merged_batch_in_every_watch() {
+fn an_installed_state_ends_a_watch_or_arrives_as_a_merged_batch() {
     let leader = store();
     let log = Manual::new();
     let follower: Store<Runner> = Store::new(log.clone()).unwrap();
-    let mut jobs = follower.watch(Watch::table::<Job>());
-    let mut of_d = follower.watch(Watch::object::<Job>(&"d".into()).with_bookmarks_every(1));
+    let mut jobs = follower.watch(Watch::table::<Job>().with_merged_batches());
+    let of_d = Watch::object::<Job>(&"d".into()).with_bookmarks_every(1);
+    let mut of_d = follower.watch(of_d.with_merged_batches());
     let mut follow = follower.follow(Watch::object::<Job>(&"d".into()));
     follow.recv().unwrap();
     let install = || {
@@ -472,6 +473,12 @@ fn an_installed_state_arrives_as_a_merged_batch_in_every_watch() {
     create(&leader, [job("c")]);
     install();
     let before = follower.view().position();
+    let mut audit = follower.watch_from(before, Watch::table::<Job>()).unwrap();
+    let mixed = [
+        Watch::table::<Job>().with_merged_batches(),
+        Watch::everything(),
+    ];
+    let mut stream = follower.watch(Watch::any_of(mixed)).into_stream();
     create(&leader, [job("d")]);
     leader.update(|tx| tx.delete::<Job>(&"d".into())).unwrap();
     install();
@@ -479,6 +486,19 @@ fn an_installed_state_arrives_as_a_merged_batch_in_every_watch() {
     create(&leader, [job("d")]);
     let fifth = Recoded::of(&leader).log.remove(4);
     assert_eq!(log.replica().apply(fifth), Applied::Accepted);
+
+    let lagged = WatchEnd::Lagged {
+        resume_from: before.version,
+    };
+    for _ in 0..2 {
+        assert_eq!(audit.recv().unwrap_err(), lagged);
+        assert_eq!(audit.progress(), None);
+    }
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    let mut next =
+        || futures_core::Stream::poll_next(std::pin::Pin::new(&mut stream), &mut context);
+    assert!(matches!(next(), std::task::Poll::Ready(Some(Err(end))) if end == lagged));
+    assert!(matches!(next(), std::task::Poll::Ready(None)));
 
     let batches = |events: &mut Subscription<Runner>| {
         let batches = std::iter::from_fn(|| events.try_recv().ok());

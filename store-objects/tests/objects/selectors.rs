@@ -1,6 +1,7 @@
 //! Combined queries for any kind: and, or, not, sets of values, labels, ranges.
 
 use crate::support::*;
+use store_core::Read as _;
 use store_core::{Query, Watch};
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Annotated, Id, Label, node, service, task};

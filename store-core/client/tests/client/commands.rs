@@ -231,3 +231,55 @@ async fn answers_keep_their_form_and_only_a_client_that_asks_gets_json() {
     show(send("c", switch(1, 2, 0)), JSON).await;
     assert_eq!(shown, include_str!("../fixtures/answers-1.txt"));
 }
+
+/// A second call ran the command again once other clients had evicted its receipt.
+#[tokio::test]
+async fn a_later_call_never_repeats_a_command() {
+    let store = store();
+    let (port, commands) = serve(&store, keeping(2)).await;
+    let (id, command) = (RequestId::random(), switch(1, 2, 0));
+    client(port).send(&id, &command).await.unwrap();
+    for _ in 0..5 {
+        commands.send(&RequestId::random(), &command).await.unwrap();
+    }
+    // This server knows only the table, like a new leader.
+    let (other_port, _) = serve(&store, keeping(2)).await;
+    let text = || id.as_str().parse().unwrap();
+    for (port, id, expected) in [
+        (port, id.clone(), "receipt-expired"),
+        (port, text(), "already-run"),
+        (other_port, text(), "unprotected"),
+    ] {
+        let ended = client(port).send(&id, &command).await.unwrap_err();
+        assert!(
+            matches!(&ended, SendError::Unknown(ClientError::Status { code: Some(code), .. }) if code == expected),
+            "{ended:?}"
+        );
+    }
+    assert_eq!(store.view().len::<Run>(), 6);
+
+    // The advice of the refusal, as a script follows it.
+    let post = || {
+        let request = reqwest::Client::new().post(url(other_port) + "/requests/r1");
+        request
+            .header("content-type", "application/json")
+            .body(serde_json::to_vec(&command).unwrap())
+    };
+    let refused = post().send().await.unwrap();
+    assert_eq!(refused.status(), 428);
+    assert_has(
+        &refused.text().await.unwrap(),
+        "Only if the ID is new, send it with the header `statehouse-since: 6`",
+    );
+    assert_eq!(
+        post()
+            .header("statehouse-since", "6")
+            .send()
+            .await
+            .unwrap()
+            .status(),
+        200
+    );
+    assert_eq!(post().send().await.unwrap().status(), 200);
+    assert_eq!(store.view().len::<Run>(), 7);
+}

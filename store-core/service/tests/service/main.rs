@@ -2,10 +2,12 @@
 
 mod cascades;
 mod commands;
+mod expiring_cascades;
 mod expiry;
 mod follow;
 mod forwarding;
 mod large_deletions;
+mod late_retries;
 mod member;
 mod names;
 mod ordinary_types;

@@ -13,7 +13,7 @@
 //! - a watcher that applies its events has the same state as the store, and never hears of a state before it is readable
 //!   ([`watcher`]);
 //! - a watcher receives exactly the changes that match, even if the log lacks old objects, or it gets an error;
-//! - a watcher passes no matching change unless a merged batch says so, and receives one for every installed state;
+//! - a watcher passes no matching change unless a merged batch says so; each installed state ends it, or is such a batch if it has asked;
 //! - every store knows the size of its state, and its quota refuses exactly the transactions that grow beyond it ([`quota`]);
 //! - with a quota, stalled watchers together keep no more than their limit, and none loses its buffer within it ([`stalled`]);
 //! - every call gets an answer.

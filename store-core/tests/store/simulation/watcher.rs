@@ -11,6 +11,10 @@ use crate::simulation::report::Report;
 use crate::simulation::state::{Scope, State};
 use crate::support::{BY_WORKER, Job, Runner};
 
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent options of a watch"
+)]
 pub(crate) struct Watcher {
     pub(crate) member: usize,
     scope: Scope,
@@ -20,6 +24,7 @@ pub(crate) struct Watcher {
     bookmarks: bool,
     capacity: usize,
     is_limited_in_bytes: bool,
+    takes_merged: bool,
     subscription: Option<Subscription<Runner>>,
     /// The number of installed states of its member that it knows of. `None` until its subscription has caught up with the store.
     installs: Option<usize>,
@@ -37,6 +42,7 @@ impl Watcher {
             bookmarks: random.one_in(2),
             capacity: 1 + random.below(8),
             is_limited_in_bytes: random.one_in(2),
+            takes_merged: random.one_in(2),
             subscription: None,
             installs: None,
             state: State::default(),
@@ -56,6 +62,9 @@ impl Watcher {
         if self.is_limited_in_bytes {
             watch = watch.limited_in_bytes();
         }
+        if self.takes_merged {
+            watch = watch.with_merged_batches();
+        }
         let watch = watch.filter(member_store.readable(self.report.clone()));
         if self.bookmarks {
             watch.with_bookmarks()
@@ -70,6 +79,9 @@ impl Watcher {
             return;
         };
         let (view, subscription) = store.view_and_watch(self.watch(member_store));
+        if !view.has_state() {
+            return;
+        }
         (self.member, self.installs) = (member, None);
         self.state = State::seen(&view, self.scope);
         self.version = view.version();
@@ -159,6 +171,10 @@ impl Watcher {
         if !batch.is_merged() {
             self.expect_nothing_through(version.previous().unwrap_or_default(), history);
             self.expect_transaction(batch, history);
+        } else if !self.takes_merged {
+            self.note(&format!(
+                "receives {version} as a merged batch, without having asked"
+            ));
         } else if !log.state().members[self.member]
             .installed
             .contains(&version)

@@ -14,18 +14,25 @@ use tokio::time::timeout;
 
 use crate::error::{COMMAND_TOO_LARGE, HttpError};
 
+/// The body may be this many times as large as the encoded command. In a JSON list, a byte takes up to four.
+const JSON_FACTOR: usize = 4;
 /// Some editors write it, and RFC 8259 lets a parser ignore it.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 /// The rest of a refused body is discarded for this long, as in nginx.
 const LINGER_TIME: Duration = Duration::from_secs(30);
 
-/// Reads a command of at most `max` bytes of JSON.
+/// Reads a command whose encoding may have `max` bytes.
 pub(crate) async fn read<C: DeserializeOwned>(
     request: Request,
     max: usize,
 ) -> Result<C, HttpError> {
     let (head, body) = request.into_parts();
-    let mut request = Request::from_parts(head, collect(body, max).await?.into());
+    let json = collect(body, max.saturating_mul(JSON_FACTOR)).await?;
+    // Each value takes a byte of the encoding, but can take hundreds once it is decoded.
+    if json.len() > max && count_values(&json) > max {
+        return Err(too_large(max, "values"));
+    }
+    let mut request = Request::from_parts(head, json.into());
     DefaultBodyLimit::disable().apply(&mut request);
     match Json::from_request(request, &()).await {
         Ok(Json(command)) => Ok(command),
@@ -44,11 +51,7 @@ async fn collect(body: Body, max: usize) -> Result<Bytes, HttpError> {
             .map_err(|error| HttpError::bad_request(format!("cannot read the command: {error}")))?;
         if json.len() + piece.len() > max {
             tokio::spawn(timeout(LINGER_TIME, discard(pieces)));
-            return Err(HttpError::coded(
-                StatusCode::PAYLOAD_TOO_LARGE,
-                COMMAND_TOO_LARGE,
-                format!("the command has more than {max} bytes of JSON; split it"),
-            ));
+            return Err(too_large(max, "bytes"));
         }
         json.extend_from_slice(&piece);
     }
@@ -59,4 +62,25 @@ async fn collect(body: Body, max: usize) -> Result<Bytes, HttpError> {
 /// Closing a connection with unread bytes resets it. The client could then lose the refusal, and not know whether its command has run.
 async fn discard(mut rest: BodyDataStream) {
     while let Some(Ok(_)) = rest.next().await {}
+}
+
+/// Counts the values and the names within the outermost value. It only follows the punctuation; `serde_json` finds the errors.
+fn count_values(json: &[u8]) -> usize {
+    let mut bytes = json.iter().filter(|byte| !byte.is_ascii_whitespace());
+    let (mut count, mut is_string, mut is_due) = (0, false, false);
+    while let Some(byte) = bytes.next() {
+        count += usize::from(is_due && !b"]}".contains(byte));
+        is_due = !is_string && b"[{:,".contains(byte);
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_string = !is_string,
+            _ => {}
+        }
+    }
+    count
+}
+
+fn too_large(max: usize, unit: &str) -> HttpError {
+    let text = format!("the command has more than {max} {unit} of JSON; split it");
+    HttpError::coded(StatusCode::PAYLOAD_TOO_LARGE, COMMAND_TOO_LARGE, text)
 }

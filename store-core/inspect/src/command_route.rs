@@ -9,13 +9,10 @@ use axum::routing::{MethodFilter, on, post};
 use serde::{Deserialize, Serialize};
 use store_core::{Committed, Kind, Version};
 use store_service::http_forms::{ASK, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
-use store_service::{CommandOptions, Commands, Receipt, RequestId, TypedCommand, latest_version};
+use store_service::{Commands, Receipt, RequestId, TypedCommand, latest_version};
 
 use crate::error::{HttpError, UNREADABLE_REPLY, negotiate, wants_json};
 use crate::{command_body, json, output};
-
-/// The body may be this many times as large as the encoded command. In a JSON list, a byte takes up to four.
-const JSON_FACTOR: usize = 4;
 
 /// It has a name, because the route may be nested below other parameters.
 #[derive(Deserialize)]
@@ -28,7 +25,7 @@ pub fn command_route<C: TypedCommand>(commands: Commands<C>) -> Router
 where
     Receipt: Kind<C::Schema>,
 {
-    let max = body_bytes_max(commands.options());
+    let max = commands.options().command_bytes_max;
     let handler = move |path: Result<Path<Parameters>, PathRejection>,
                         headers: HeaderMap,
                         request: Request| async move {
@@ -70,7 +67,7 @@ pub fn command_route_without_id<C: TypedCommand>(commands: Commands<C>) -> Route
 where
     Receipt: Kind<C::Schema>,
 {
-    let max = body_bytes_max(commands.options());
+    let max = commands.options().command_bytes_max;
     let handler = move |headers: HeaderMap, request: Request| async move {
         match command_body::read(request, max).await {
             Ok(command) => serve_command_without_id(&commands, &command, &headers).await,
@@ -91,10 +88,6 @@ where
 {
     let result = async { reply(commands.send_without_id(command).await?) };
     negotiate(result.await.into_response(), wants_json(headers))
-}
-
-const fn body_bytes_max(options: &CommandOptions) -> usize {
-    options.command_bytes_max.saturating_mul(JSON_FACTOR)
 }
 
 fn since(headers: &HeaderMap) -> Result<Option<Version>, HttpError> {

@@ -16,6 +16,7 @@ enum Ask {
     RefuseWithInverse(f64),
     Flag(bool),
     Note(String),
+    Any(serde_json::Value),
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
@@ -33,7 +34,7 @@ impl TypedCommand for Ask {
         match self {
             Self::Invert(number) => Ok(Some(number.recip())),
             Self::RefuseWithInverse(number) => Err(Limit(Some(number.recip())).into()),
-            Self::Flag(_) | Self::Note(_) => Ok(None),
+            Self::Flag(_) | Self::Note(_) | Self::Any(_) => Ok(None),
         }
     }
 }
@@ -96,6 +97,20 @@ async fn a_command_far_above_the_limit_gets_its_refusal() {
         ),
         "{sent:?}"
     );
+}
+
+/// Decoding it took 330 MB.
+#[tokio::test]
+async fn a_command_with_more_values_than_can_fit_is_not_decoded() {
+    let port = serve().await;
+    for (item, count, expected) in [
+        (r#"{"a":0}"#, 500_000, "more than 1048576 values"),
+        ("[ ]", 600_000, "200 OK"),
+        (r#""\",,,,,,,,,,,,""#, 70_000, "200 OK"),
+    ] {
+        let body = format!(r#"{{"Any":[{}]}}"#, vec![item; count].join(","));
+        assert_has(&post(port, "/requests", &body).await, expected);
+    }
 }
 
 #[tokio::test]

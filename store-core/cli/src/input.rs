@@ -80,7 +80,13 @@ fn read_key(path: &Path) -> Result<[u8; 32]> {
     // The error leaves out the path, which may be a key that was given by mistake.
     let read = open(path).and_then(|file| file.take(128).read_to_end(&mut bytes));
     read.map_err(|error| format!("cannot read the file of `--key-file`: {error}"))?;
-    if let Ok(text) = str::from_utf8(&bytes).map(|text| text.trim_start_matches('\u{feff}').trim())
+    // `xxd -p` breaks its line after 60 digits, and `od` puts spaces between them.
+    let digits = |text: &str| -> String {
+        text.trim_start_matches('\u{feff}')
+            .split_whitespace()
+            .collect()
+    };
+    if let Ok(text) = str::from_utf8(&bytes).map(digits)
         && text.len() == 64
     {
         let byte = |at: usize| u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok();

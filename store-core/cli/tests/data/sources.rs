@@ -164,6 +164,7 @@ fn an_encrypted_source_needs_its_key_from_a_file() {
     for (name, content) in [
         ("raw", key.as_bytes().to_vec()),
         ("hex", format!("{}\r\n", "aB".repeat(32)).into()),
+        ("xxd", format!("{}\nabab\n", "ab".repeat(30)).into()),
         ("wrong", vec![0; 32]),
     ] {
         fs::write(site.path(name), content).unwrap();
@@ -173,7 +174,7 @@ fn an_encrypted_source_needs_its_key_from_a_file() {
     site.run::<Tables>("import all sealed --key-file hex")
         .unwrap();
     assert_eq!(
-        site.run::<Tables>("export sealed --key-file raw").unwrap(),
+        site.run::<Tables>("export sealed --key-file xxd").unwrap(),
         export
     );
     for source in ["data", "sealed"] {

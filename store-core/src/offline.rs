@@ -4,6 +4,7 @@
 
 mod excerpt;
 mod inspected;
+mod rules;
 
 use std::any::Any;
 use std::io;
@@ -13,6 +14,7 @@ use proposer::{DecodeError, LogPosition, Replica, RestoreError};
 
 pub use self::excerpt::excerpt;
 pub use self::inspected::{dropped_from_first_backup, load_inspected, open_inspected};
+pub use self::rules::{check_created, check_updated};
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
 use crate::engine::Table;

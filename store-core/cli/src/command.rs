@@ -61,6 +61,9 @@ pub enum DataCommand {
         /// The option `payload_bytes_max` of your log. An edited or new object must fit into one transaction
         #[arg(long, value_name = "BYTES", default_value_t = JournalOptions::default().payload_bytes_max)]
         payload_bytes_max: usize,
+        /// Accept edited and new objects that the rules of their tables refuse
+        #[arg(long)]
+        skip_rules: bool,
     },
 }
 
@@ -122,12 +125,16 @@ pub(crate) fn run<S: Schema>(
         DataCommand::Import {
             backup,
             payload_bytes_max,
+            skip_rules,
             ..
         } => import::run(
             source,
             backup,
             key,
-            *payload_bytes_max,
+            import::Checks {
+                payload_bytes_max: *payload_bytes_max,
+                has_rules: !skip_rules,
+            },
             &tables,
             out,
             progress,

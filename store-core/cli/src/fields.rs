@@ -16,6 +16,10 @@ use crate::Result;
 
 /// A path shows at most this many characters of each name.
 const NAME_CHARS_MAX: usize = 60;
+/// The first check of an object's JSON covers this many more parts than the object keeps.
+const SURPLUS_PARTS: usize = 1_000;
+/// After this many parts, an error names only an outer field. They take about 6 MB.
+const LOCATED_PARTS_MAX: usize = 100_000;
 
 /// Finds the fields that are lost when a program loads an object. An export and a restore keep the bytes of a stowed value.
 pub(crate) const ON_LOAD: Inspection = Inspection {
@@ -62,7 +66,34 @@ pub(crate) fn check_json(given: &[u8], kept: &[u8], is_same: &dyn Fn(&[u8]) -> b
     if given == kept {
         return Ok(());
     }
-    let (parts, mut seen) = (&json::parts(given)?, HashSet::new());
+    let kept = json::parts(kept, usize::MAX)?;
+    // A part takes far more memory than its text. Most parts beyond the kept ones are mistakes, and the first mistake ends the check.
+    let mut max = kept.len() + SURPLUS_PARTS;
+    loop {
+        let parts = json::parts(given, max)?;
+        check_parts(given, &parts, &kept, is_same)?;
+        if parts.len() < max {
+            return Ok(());
+        }
+        max *= 4;
+    }
+}
+
+/// Returns the path of the field in whose value a JSON text is cut off.
+pub(crate) fn field_at(begin: &[u8]) -> Option<String> {
+    let parts = json::parts(begin, LOCATED_PARTS_MAX).ok()?;
+    let open = parts.iter().rposition(|part| part.value.is_empty())?;
+    Some(path(&parts, open))
+}
+
+/// Like [`check_json`], for some of the parts of `given`.
+fn check_parts(
+    given: &[u8],
+    parts: &[Part<'_>],
+    kept: &[Part<'_>],
+    is_same: &dyn Fn(&[u8]) -> bool,
+) -> Result {
+    let mut seen = HashSet::new();
     if let Some(second) = parts
         .iter()
         .position(|it| !seen.insert((it.parent, it.step)))
@@ -75,7 +106,7 @@ pub(crate) fn check_json(given: &[u8], kept: &[u8], is_same: &dyn Fn(&[u8]) -> b
         replace: json::with_other_values,
         is_same,
     };
-    match experiment.dropped(&json::parts(kept)?).first() {
+    match experiment.dropped(kept).first() {
         Some(path) => Err(format!(
             "the table does not store the field `{path}`; correct its name, or remove it"
         )

@@ -3,6 +3,9 @@
 //! An unchanged export gives a backup at its own position. An edited export begins a new history, whose first version the edited
 //! objects get. So no client can hold that version, and a restore leaps above it.
 
+mod edits;
+mod mistake;
+
 mod content;
 
 use std::collections::HashMap;
@@ -15,16 +18,23 @@ use store_core::{Schema, Snapshot, offline};
 use tempfile::NamedTempFile;
 
 use self::content::Content;
-use crate::format::list_dropped;
+use crate::format::{LISTED_MAX, list_dropped};
 use crate::progress::Progress;
 use crate::tables::{JOB_BYTES, Table};
 use crate::{Result, input};
+
+/// What an edited or new object must pass.
+#[derive(Clone, Copy)]
+pub(crate) struct Checks {
+    pub(crate) payload_bytes_max: usize,
+    pub(crate) has_rules: bool,
+}
 
 pub(crate) fn run<S: Schema>(
     file: &Path,
     backup: &Path,
     key: Option<&Key>,
-    payload_bytes_max: usize,
+    checks: Checks,
     tables: &[Table<S>],
     out: &mut dyn Write,
     progress: Progress,
@@ -39,11 +49,15 @@ pub(crate) fn run<S: Schema>(
         let content = Content::read(
             BufReader::with_capacity(JOB_BYTES, input::open(file)?),
             tables,
-            payload_bytes_max,
+            checks.payload_bytes_max,
             &progress,
         )?;
         progress.show("checking the objects");
-        Ok((build(&content, tables)?, content))
+        let state = build(&content, tables)?;
+        if checks.has_rules {
+            edits::check_rules(&content.edits, &content.unchanged, &state)?;
+        }
+        Ok((state, content))
     };
     let (state, content) = read().map_err(|error| format!("{}: {error}", input::name(file)))?;
     progress.show("writing the backup");
@@ -61,8 +75,8 @@ pub(crate) fn run<S: Schema>(
         is_explained |= before != after;
         writeln!(out, "{before:>10} {after:>10} {:>10}  {name}", rows.edited)?;
     }
-    for edit in &content.edits {
-        writeln!(out, "{edit}")?;
+    for edit in content.edits.iter().take(LISTED_MAX) {
+        writeln!(out, "line {}: {} is edited or new", edit.line, edit.name)?;
     }
     let exported = content.header.position()?;
     if !is_explained && content.position != exported {

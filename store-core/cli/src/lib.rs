@@ -31,6 +31,8 @@ mod import;
 mod creation;
 mod fields;
 mod format;
+
+mod flaws;
 mod input;
 mod json;
 mod lines;

@@ -41,6 +41,8 @@ pub(crate) struct Stamp {
 pub(crate) struct Imported<S: Schema> {
     pub(crate) object: S::Any,
     pub(crate) fingerprint: u64,
+    /// The fingerprint that its line states.
+    pub(crate) origin: Option<u64>,
     /// Its name, if it is edited or new.
     pub(crate) edited: Option<String>,
 }
@@ -128,18 +130,25 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         (Some(given), None) => read_json::<O, F>(given.get().as_bytes())?,
         (None, Some(given)) => Encoded::read(given.get().as_bytes())?,
         (Some(shown), Some(stored)) => {
-            if line.object_hash != Some(&json_hash(shown.get().as_bytes())?) {
+            let object = Encoded::read(stored.get().as_bytes())?;
+            let (shown, mut own) = (shown.get(), Vec::new());
+            F::write(&object, &mut own, &mut Numbers::default())?;
+            // The hash builds each value in memory, so it gets no text that has far more values than the object.
+            let is_wider = shown.matches(',').nth(own.len()).is_some();
+            if is_wider || line.object_hash != Some(&json_hash(shown.as_bytes())?) {
                 return Err(EDITED_BESIDE_BASE64.into());
             }
-            Encoded::read(stored.get().as_bytes())?
+            object
         }
         (None, None) => return Err("a line needs either `object` or `base64`".into()),
     };
     // The fingerprint needs the encoding.
     let mut stored = offline::stored::<S, O>(&object)?;
     let (fingerprint, meta) = (offline::fingerprint(&object), object.meta());
-    let is_edited = line.hash.map(|hash| u64::from_str_radix(hash, 16)) != Some(Ok(fingerprint))
-        || meta.version > stamp.exported;
+    let origin = line
+        .hash
+        .and_then(|hash| u64::from_str_radix(hash, 16).ok());
+    let is_edited = origin != Some(fingerprint) || meta.version > stamp.exported;
     if is_edited {
         object.set_meta(Meta {
             version: stamp.version,
@@ -163,6 +172,7 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
     Ok(Imported {
         object: stored,
         fingerprint,
+        origin,
         edited: is_edited.then(|| offline::name(&object)),
     })
 }

@@ -8,7 +8,8 @@ use serde::de::DeserializeOwned;
 use store_core::{AnyObject as _, Object, Query, Schema, Snapshot, TypeVisitor, offline};
 
 use crate::Result;
-use crate::format::{LISTED_MAX, Line};
+use crate::flaws::Flaws;
+use crate::format::Line;
 use crate::json::{Derived, Encoded, Form};
 use crate::lines::{self, Imported, Lines, Stamp};
 
@@ -16,7 +17,7 @@ use crate::lines::{self, Imported, Lines, Stamp};
 pub(crate) const JOB_BYTES: usize = 1 << 20;
 
 type Export<S> = fn(&Snapshot<S>, &mut dyn FnMut(Lines) -> Result) -> Result;
-type Flaws<S> = fn(&Snapshot<S>, &mut dyn FnMut(&[u8], String));
+type FindFlaws<S> = fn(&Snapshot<S>, &mut dyn FnMut(&[u8], String));
 
 pub(crate) struct Table<S: Schema> {
     pub(crate) name: &'static str,
@@ -25,8 +26,8 @@ pub(crate) struct Table<S: Schema> {
     pub(crate) bytes: fn(&Snapshot<S>) -> usize,
     pub(crate) export: Export<S>,
     pub(crate) import: fn(&Line<'_>, &Stamp) -> Result<Imported<S>>,
-    flaws: Flaws<S>,
-    unreadable: Flaws<S>,
+    flaws: FindFlaws<S>,
+    unreadable: FindFlaws<S>,
 }
 
 impl<S: Schema> Table<S> {
@@ -92,22 +93,17 @@ impl<S: Schema> Table<S> {
 /// Fails with a list of what the functions find, of which there is one for each table.
 fn refuse<S: Schema>(
     heading: &str,
-    finders: impl Iterator<Item = Flaws<S>>,
+    finders: impl Iterator<Item = FindFlaws<S>>,
     state: &Snapshot<S>,
     mut place: impl FnMut(usize, &[u8]) -> String,
 ) -> Result {
-    let (mut count, mut listed) = (0, Vec::new());
+    let mut flaws = Flaws::default();
     for (ordinal, find) in finders.enumerate() {
         find(state, &mut |key, what| {
-            count += 1;
-            listed.extend((count <= LISTED_MAX).then(|| place(ordinal, key) + &what));
+            flaws.add(|| place(ordinal, key) + &what);
         });
     }
-    if count == 0 {
-        return Ok(());
-    }
-    listed.extend((count > LISTED_MAX).then(|| format!("and {} more", count - LISTED_MAX)));
-    Err(format!("{heading}: {count}\n  {}", listed.join("\n  ")).into())
+    flaws.refuse(heading)
 }
 
 fn unreadable<S: Schema, O: Object>(state: &Snapshot<S>, report: &mut dyn FnMut(&[u8], String)) {

@@ -53,6 +53,12 @@ impl<R: BufRead> Values<R> {
         let (mut text, mut line, mut depth) = (Vec::new(), self.lines + 1, 0);
         loop {
             let start = text.len();
+            if start == 0 && !may_begin_object(self.from.fill_buf()?) {
+                return Err(format!(
+                    "line {line}: this is no JSON object; give the output of `export`, and do not join its lines into an array"
+                )
+                .into());
+            }
             let room = self.bytes_max.saturating_add(1) - start;
             if (&mut self.from)
                 .take(room as u64)
@@ -79,6 +85,12 @@ impl<R: BufRead> Values<R> {
             }
         }
     }
+}
+
+/// Whether the first line of these bytes is blank so far, or begins with `{`. So a wrong file is refused before its line is read.
+fn may_begin_object(bytes: &[u8]) -> bool {
+    let first = bytes.iter().find(|byte| !b" \t\r".contains(byte));
+    matches!(first, None | Some(b'{' | b'\n'))
 }
 
 /// Returns how many more brackets a line opens than it closes. A string never continues on the next line.

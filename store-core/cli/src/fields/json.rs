@@ -16,17 +16,20 @@ struct Open {
     current: Option<usize>,
 }
 
-pub(super) fn parts(text: &[u8]) -> Result<Vec<Part<'_>>> {
+/// Returns the first `max` parts. If the text is cut off within a part, that part has an empty value.
+pub(super) fn parts(text: &[u8], max: usize) -> Result<Vec<Part<'_>>> {
     let (mut parts, mut open) = (Vec::<Part<'_>>::new(), Vec::<Open>::new());
     let (mut string, mut bytes) = (&text[..0], text.iter().enumerate());
     while let Some((at, byte)) = bytes.next() {
         let mut begin = |within: &mut Open, step, start| {
-            within.current = Some(parts.len());
-            parts.push(Part {
-                parent: within.part,
-                step,
-                value: start..start,
-            });
+            if parts.len() < max {
+                within.current = Some(parts.len());
+                parts.push(Part {
+                    parent: within.part,
+                    step,
+                    value: start..start,
+                });
+            }
         };
         match (byte, open.last_mut()) {
             (b'"', _) => {

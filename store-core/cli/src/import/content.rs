@@ -1,17 +1,19 @@
 //! Reads the objects of an export, and checks that it is complete.
 
-use std::error::Error;
 use std::io::BufRead;
 use std::time::SystemTime;
 use std::{iter, thread};
 
 use proposer::LogPosition;
 use proposer::ahead::Ahead;
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use store_core::{AnyObject as _, Schema, offline};
 
+use super::edits::Edit;
+use super::mistake::located;
 use crate::Result;
-use crate::format::{End, FORMAT, Header, LISTED_MAX, Line};
+use crate::format::{End, FORMAT, Header, Line};
 use crate::lines::{Imported, Stamp};
 use crate::progress::Progress;
 use crate::tables::{JOB_BYTES, Table};
@@ -24,8 +26,9 @@ pub(super) struct Content<S: Schema> {
     /// For each table.
     pub(super) objects: Vec<Vec<S::Any>>,
     pub(super) rows: Vec<Rows>,
-    /// The first edits, for the summary.
-    pub(super) edits: Vec<String>,
+    pub(super) edits: Vec<Edit<S>>,
+    /// The fingerprints of the other objects.
+    pub(super) unchanged: Vec<u64>,
 }
 
 /// Where the objects of a table come from.
@@ -52,7 +55,7 @@ impl<S: Schema> Content<S> {
             .next()?
             .ok_or("it is empty; check that `export` has succeeded")?;
         let header =
-            read_header(&first.text, tables).map_err(|error| located(first.line, &*error))?;
+            read_header(&first.text, tables).map_err(|error| located(&first, 0, &*error))?;
         let position = header.position()?;
         let fork = offline::fork(position).ok_or("its version is too large to continue from")?;
         let stamp = &Stamp {
@@ -67,6 +70,7 @@ impl<S: Schema> Content<S> {
             objects: vec![Vec::new(); tables.len()],
             rows: vec![Rows::default(); tables.len()],
             edits: Vec::new(),
+            unchanged: Vec::new(),
         };
         let (mut sum, mut end, mut read) = (0_u64, None, Ok(()));
         let jobs = iter::from_fn(|| {
@@ -111,26 +115,39 @@ impl<S: Schema> Content<S> {
         Ok(content)
     }
 
-    fn add(&mut self, line: usize, Imported { object, edited, .. }: Imported<S>) {
+    fn add(&mut self, line: usize, imported: Imported<S>) {
+        let Imported {
+            object,
+            fingerprint,
+            origin,
+            edited,
+        } = imported;
         let rows = &mut self.rows[object.ordinal()];
         rows.lines.push(line);
         rows.edited += usize::from(edited.is_some());
-        self.objects[object.ordinal()].push(object);
-        if let Some(name) = edited
-            && self.edits.len() < LISTED_MAX
-        {
-            self.edits
-                .push(format!("line {line}: {name} is edited or new"));
+        match edited {
+            Some(name) => self.edits.push(Edit {
+                line,
+                name,
+                object: object.clone(),
+                origin,
+            }),
+            None => self.unchanged.push(fingerprint),
         }
+        self.objects[object.ordinal()].push(object);
     }
 }
 
 fn parse_header(text: &[u8]) -> Result<Header> {
-    let first: serde_json::Value = serde_json::from_slice(text).unwrap_or_default();
-    let format = first["export"].as_u64().ok_or(
-        "this is not the header of a complete export; export without `--table`, keep the first line first, and do not join the lines \
-         into an array",
-    )?;
+    /// Skips the other fields without building them, because a wrong file may be one large value.
+    #[derive(Deserialize)]
+    struct Format {
+        export: u64,
+    }
+
+    let Ok(Format { export: format }) = serde_json::from_slice(text) else {
+        return Err("this is not the header of a complete export; export without `--table`, and keep the first line first".into());
+    };
     if format != u64::from(FORMAT) {
         let advice = "import it with the release that wrote it";
         return Err(format!("the export has format {format}; {advice}").into());
@@ -157,39 +174,21 @@ fn parse<S: Schema>(value: &Value, tables: &[Table<S>], stamp: &Stamp) -> Result
     let line: Line<'_> = match serde_json::from_slice(&value.text) {
         Ok(line) => line,
         Err(error) => {
-            return serde_json::from_slice(&value.text)
-                .map(Parsed::End)
-                .map_err(|_| located(value.line, &error).into());
+            let mistake = located(value, 0, &error);
+            // The error may quote the whole line, and so may the next one.
+            drop(error);
+            let end = serde_json::from_slice(&value.text);
+            return end.map(Parsed::End).map_err(|_| mistake.into());
         }
     };
-    let table = Table::find(tables, &line.table).map_err(|error| located(value.line, &*error))?;
-    (table.import)(&line, stamp)
-        .map(Parsed::Object)
-        .map_err(|error| {
-            let offset =
-                |object: &RawValue| object.get().as_ptr().addr() - value.text.as_ptr().addr();
-            let before = &value.text[..line.object.map_or(0, offset)];
-            located(
-                value.line + before.split(|byte| *byte == b'\n').count() - 1,
-                &*error,
-            )
-            .into()
-        })
-}
-
-/// Adds the line of the file to an error in a text that begins at the line `first`.
-fn located(first: usize, error: &(dyn Error + 'static)) -> String {
-    let (line, column) = error
-        .downcast_ref::<serde_json::Error>()
-        .map_or((1, 0), |it| (it.line().max(1), it.column()));
-    // serde_json has no text without its own position, which would mislead here.
-    let (text, position) = (
-        error.to_string(),
-        format!(" at line {line} column {column}"),
-    );
-    format!(
-        "line {}: {}",
-        first + line - 1,
-        text.trim_end_matches(&position)
-    )
+    let table = Table::find(tables, &line.table).map_err(|error| located(value, 0, &*error))?;
+    let imported = (table.import)(&line, stamp).map_err(|error| {
+        let offset = |json: &RawValue| json.get().as_ptr().addr() - value.text.as_ptr().addr();
+        located(
+            value,
+            line.object.or(line.base64).map_or(0, offset),
+            &*error,
+        )
+    })?;
+    Ok(Parsed::Object(imported))
 }

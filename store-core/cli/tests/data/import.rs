@@ -129,6 +129,11 @@ fn a_mistake_is_refused_with_its_line() {
         &site
             .run::<Tables>("import /dev/zero new.backup")
             .unwrap_err(),
+        "line 1: this is no JSON object",
+    );
+    let unclosed = format!("{{{}", " ".repeat(64 << 20));
+    assert_has(
+        &site.import::<Tables>(unclosed).unwrap_err(),
         "exceeds 64 MiB",
     );
 }

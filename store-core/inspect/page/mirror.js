@@ -1,16 +1,21 @@
 /**
- * Mirrors the result of a query. Calls `show` with the objects by key, and with whether they are current.
- * Returns a function that stops it.
- * @type {(url: string, show: (objects: Map<string, unknown>, isCurrent: boolean) => void) => () => void}
+ * Mirrors the result of a query. Calls `show` with the objects by key, with whether they are current, and with the
+ * last failure if they are not. An integer that a number cannot hold is a `BigInt`. Returns a function that stops it.
+ * @type {(url: string, show: (objects: Map<string, unknown>, isCurrent: boolean, error?: Error) => void) => () => void}
  */
 export function mirror(url, show) {
-  const [PATIENCE_MS, HOUR_MS] = [14000, 3600000];
+  const [PATIENCE_MS, HOUR_MS, PAUSE_MS, PAUSE_MAX_MS] = [14000, 3600000, 1000, 300000];
   let [objects, incoming, isCurrent, lastId] = [new Map(), new Map(), false, ""];
   let [request, began, expiry, silence, isStopped] = [new AbortController(), 0, 0, 0, false];
+  /** The keys of `incoming` that are strings such as "80", whose text a key of another type can have, too. */
+  let strings = new Set();
+  /** @type {Error | undefined} */
+  let failure;
+  let [pause, retry, isHopeless] = [PAUSE_MS, 0, false];
 
   function tell() {
     try {
-      if (!isStopped) show(objects, isCurrent);
+      if (!isStopped) show(objects, isCurrent, failure);
     } catch (error) {
       (self.reportError ?? console.error)(error); // Like an event listener's exception, it must not end the stream.
     }
@@ -18,16 +23,31 @@ export function mirror(url, show) {
   function stayCurrentFor(/** @type {number} */ ms) {
     clearTimeout(expiry);
     isCurrent = ms > 0;
+    failure = isCurrent ? undefined : (failure ?? new Error("the server's heartbeat is late"));
     if (isCurrent) expiry = self.setTimeout(stayCurrentFor, ms, 0);
-    else if (performance.now() - began > HOUR_MS) request.abort(); // The two clocks may have drifted apart.
+    else if (performance.now() - began > HOUR_MS) request.abort(failure); // The two clocks may have drifted apart.
     tell();
+  }
+  /** @type {(change: { put?: string, delete?: string, is_string?: boolean, object?: unknown }) => void} */
+  function apply({ put, delete: deleted, is_string = false, object }) {
+    if (put === undefined) {
+      incoming.delete(deleted);
+      strings.delete(deleted);
+    } else if (incoming.has(put) && strings.has(put) !== is_string) {
+      isHopeless = true;
+      throw new Error(`two keys have the text ${put}; remove #[serde(untagged)] from the key's type`);
+    } else {
+      incoming.set(put, object);
+      if (is_string) strings.add(put);
+    }
   }
   function receive(/** @type {string} */ event) {
     const field = (/** @type {string} */ name) => event.match(`(?:^|\n)${name}: ?([^\n]*)`)?.[1];
-    const { type, changes = [], elapsed_ms } = JSON.parse(field("data") ?? "{}");
+    const { type, changes = [], elapsed_ms, message } = parseExactly(field("data") ?? "{}");
+    if (type === "error") throw new Error(`the server has ended the stream: ${message}`);
     lastId = field("id") ?? lastId;
-    if (type === "reset") incoming = new Map();
-    for (const it of changes) "put" in it ? incoming.set(it.put, it.object) : incoming.delete(it.delete);
+    if (type === "reset") [incoming, strings] = [new Map(), new Set()];
+    for (const change of changes) apply(change);
     if (type === "complete") objects = incoming;
     if (type === "complete" || type === "changes") tell();
     if (type !== "heartbeat") return;
@@ -38,32 +58,62 @@ export function mirror(url, show) {
   }
   function expectBytes() {
     clearTimeout(silence);
-    silence = self.setTimeout(() => request.abort(), PATIENCE_MS); // A dead connection reports no error.
+    // A dead connection reports no error.
+    silence = self.setTimeout(() => request.abort(new Error("the server is silent")), PATIENCE_MS);
   }
+  /** Reads one connection, and throws why it has ended. */
   async function read() {
-    [request, began] = [new AbortController(), performance.now()];
+    [request, began, pause] = [new AbortController(), performance.now(), PAUSE_MS];
     expectBytes();
     const headers = new Headers(lastId ? { "last-event-id": lastId } : {});
-    const { ok, body } = await fetch(url, { signal: request.signal, cache: "no-store", headers });
-    const reader = ok ? body?.pipeThrough(new TextDecoderStream()).getReader() : undefined;
+    const response = await fetch(url, { signal: request.signal, cache: "no-store", headers });
+    const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+    const type = response.headers.get("content-type") ?? "";
+    if (!response.ok) {
+      const after = response.headers.get("retry-after") ?? ""; // Seconds, or a date.
+      const wanted = /^\d+$/.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.now();
+      if (wanted > pause) pause = Math.min(wanted, PAUSE_MAX_MS);
+      const isText = /^text\/plain|json/.test(type);
+      const text = isText ? (await reader?.read())?.value?.slice(0, 1000) : response.statusText;
+      throw new Error(`the server has answered with status ${response.status}: ${text ?? ""}`);
+    }
     for (let rest = "", part = await reader?.read(); part?.done === false; part = await reader?.read()) {
       expectBytes();
       const events = (rest + part.value).split("\n\n");
       rest = events.pop() ?? "";
       for (const event of events) if (!isStopped) receive(event);
     }
+    throw new Error(type.startsWith("text/event-stream") ? "the stream has ended" : `this is no stream, but ${type}`);
   }
-  (async () => {
-    while (!isStopped) {
-      await read().catch((error) => request.signal.aborted || console.warn(error));
-      clearTimeout(silence);
-      request.abort();
-      stayCurrentFor(0);
-      await new Promise((resolve) => setTimeout(resolve, 1000));
-    }
-  })();
+  async function connect() {
+    await read().catch((thrown) => {
+      const error = request.signal.reason ?? thrown;
+      if (!isStopped && error.message !== failure?.message) console.warn(error);
+      failure = error;
+    });
+    clearTimeout(silence);
+    request.abort();
+    stayCurrentFor(0);
+    if (!isStopped && !isHopeless) retry = self.setTimeout(connect, pause);
+  }
+  connect();
   return () => {
     isStopped = true;
+    clearTimeout(retry);
     request.abort();
   };
+}
+
+/**
+ * Like `JSON.parse`, which would round large integers. They pass through it as strings with a random mark.
+ * @type {typeof JSON.parse}
+ */
+function parseExactly(json) {
+  if (!/[:,[\s]-?\d{16}/.test(json)) return JSON.parse(json);
+  const mark = `${crypto.getRandomValues(new Uint32Array(4))}:`;
+  const marked = json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, (token) =>
+    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${mark}${token}"` : token,
+  );
+  const isMarked = (/** @type {unknown} */ value) => typeof value === "string" && value.startsWith(mark);
+  return JSON.parse(marked, (_, value) => (isMarked(value) ? BigInt(value.slice(mark.length)) : value));
 }

@@ -8,7 +8,8 @@ import { mirror } from "./mirror.js";
 
 const FILE = new URL("../../client/tests/fixtures/streams-1.json", import.meta.url);
 
-test("recorded streams give the states of the Rust client", async () => {
+test("recorded streams give the states of the Rust client", async (context) => {
+  context.mock.method(console, "warn", () => {});
   /** @type {{ connections: string[], states: object[] }} */
   const { connections, states } = JSON.parse(readFileSync(FILE, "utf8"));
   /** @type {object[]} */

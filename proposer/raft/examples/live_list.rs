@@ -74,7 +74,8 @@ async fn main() -> Result<(), Failure> {
         &revision.to_string(),
         Duration::from_mins(10),
     ));
-    let notes = Feed::new(&store).map(move |note: &Note| match revision {
+    let notes = Feed::new(&store).public_keys();
+    let notes = notes.map(move |note: &Note| match revision {
         1 => json!({ "text": note.text }),
         _ => json!({ "text": note.text, "letters": note.text.len() }),
     });
@@ -96,7 +97,7 @@ async fn main() -> Result<(), Failure> {
         .route("/notes/{id}", put(write).with_state(Commands::new(&store)))
         .route("/backup", put(backup).with_state(store.clone()))
         .with_state(notes.resumable(revision).stop_on(stop.clone()))
-        .merge(inspector.stop_on(stop.clone()).router());
+        .merge(inspector.stop_on(stop.clone()).without_token().router());
     let server = axum::serve(
         TcpListener::bind(format!("127.0.0.1:811{id}")).await?,
         routes,

@@ -4,7 +4,9 @@ use std::error::Error;
 use std::fmt;
 
 use axum::extract::Request;
-use axum::http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, VARY, X_CONTENT_TYPE_OPTIONS};
+use axum::http::header::{
+    ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
+};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -35,6 +37,8 @@ pub struct HttpError {
 
 impl HttpError {
     /// Returns an error with this status and text, and the code `other`.
+    ///
+    /// RFC 9110 requires a challenge with status 401, so that response has `WWW-Authenticate: Bearer`. For another scheme, replace the header.
     pub fn new(status: StatusCode, text: impl fmt::Display) -> Self {
         Self::coded(status, "other", text)
     }
@@ -96,6 +100,10 @@ impl IntoResponse for HttpError {
         let text = self.problem.detail.clone();
         let mut response =
             (self.status, [(X_CONTENT_TYPE_OPTIONS, "nosniff")], text).into_response();
+        if self.status == StatusCode::UNAUTHORIZED {
+            let challenge = HeaderValue::from_static("Bearer");
+            response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+        }
         response.extensions_mut().insert(self);
         response
     }

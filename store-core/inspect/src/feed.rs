@@ -10,8 +10,9 @@ use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::Serialize;
+use serde_json::Value;
 use store_core::offline::describe_query;
-use store_core::{Kind, Query, Schema, Store};
+use store_core::{Kind, Object, Query, Schema, Store};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -19,8 +20,12 @@ use crate::changes::Stop;
 use crate::encoders::{Encoders, blocking};
 use crate::error::HttpError;
 use crate::mirror::{Mirror, id_suffix};
-use crate::output::{self, Show, json};
-use crate::query::PageRequest;
+use crate::output::{self, Show};
+use crate::page_token::Seal;
+use crate::query::{PageRequest, Secrecy};
+
+/// Nobody can try all secrets of this size.
+const SECRET_BYTES_MIN: usize = 16;
 
 /// Serves the queries of one table over HTTP, as [streams](Feed::stream) and in [pages](Feed::page).
 ///
@@ -30,6 +35,9 @@ pub struct Feed<O, S: Schema> {
     store: Store<S>,
     show: Arc<Show<O>>,
     is_mapped: bool,
+    /// Encrypts the page tokens of a mapped feed. `None` if the program has declared its keys public.
+    seal: Option<Arc<Seal>>,
+    shows_key: fn(&O, &str) -> bool,
     revision: Option<u64>,
     stop: Stop,
     encoders: Encoders,
@@ -43,20 +51,42 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
     {
         Self {
             store: store.clone(),
-            show: Arc::new(|object| json(object, object)),
+            show: Arc::new(output::whole),
             is_mapped: false,
+            seal: Some(Seal::of_process()),
+            shows_key,
             revision: None,
             stop: pending().boxed().shared(),
             encoders: Encoders::new(),
         }
     }
 
-    /// Sends what `show` returns in place of each object. The result must depend on the object alone. Clients still see the primary keys.
-    ///
-    /// A stream omits a change that leaves that result equal.
+    /// Sends what `show` returns in place of each object. The result must depend on the object alone. A stream identifies each object by its
+    /// primary key, and omits a change that leaves the result equal. [Pages](crate#pages-of-a-mapped-feed) show only the result.
     pub fn map<T: Serialize>(mut self, show: impl Fn(&O) -> T + Send + Sync + 'static) -> Self {
-        self.show = Arc::new(move |object| json(object, &show(object)));
+        self.show = Arc::new(move |object| output::mapped(object, &show(object)));
         self.is_mapped = true;
+        self
+    }
+
+    /// Lets all servers with this secret read each other's [encrypted page tokens](crate#pages-of-a-mapped-feed), also after a restart.
+    ///
+    /// # Panics
+    /// If the secret has fewer than 16 bytes.
+    pub fn page_secret(mut self, secret: impl AsRef<[u8]>) -> Self {
+        let secret = secret.as_ref();
+        assert!(
+            secret.len() >= SECRET_BYTES_MIN,
+            "the secret for page tokens needs at least {SECRET_BYTES_MIN} bytes; make one with `openssl rand -hex 32`"
+        );
+        self.seal = Some(Arc::new(Seal::new(secret)));
+        self
+    }
+
+    /// Declares that clients may know the primary keys, and the keys of the indexes that order the pages. Page tokens then contain them
+    /// unencrypted, even if the [map](Feed::map) leaves them out, and work on every server.
+    pub fn public_keys(mut self) -> Self {
+        self.seal = None;
         self
     }
 
@@ -126,7 +156,10 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
     pub async fn page(&self, query: Query<O>, uri: &Uri) -> Result<Response, HttpError> {
         let request = PageRequest::new(&self.store, uri).await?;
         let show = Arc::clone(&self.show);
-        blocking(move || request.answer(&query, &*show)).await
+        let seal = self.seal.clone().filter(|_| self.is_mapped);
+        let shows_key = self.shows_key;
+        let secrecy = seal.map(|seal| Secrecy { seal, shows_key });
+        blocking(move || request.answer(&query, &*show, secrecy.as_ref())).await
     }
 }
 
@@ -136,6 +169,8 @@ impl<O, S: Schema> Clone for Feed<O, S> {
             store: self.store.clone(),
             show: Arc::clone(&self.show),
             is_mapped: self.is_mapped,
+            seal: self.seal.clone(),
+            shows_key: self.shows_key,
             revision: self.revision,
             stop: self.stop.clone(),
             encoders: self.encoders.clone(),
@@ -147,4 +182,12 @@ impl<O, S: Schema> fmt::Debug for Feed<O, S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Feed").finish_non_exhaustive()
     }
+}
+
+/// Whether the JSON has the object's primary key in a field of the same name.
+fn shows_key<O: Object + Serialize>(object: &O, json: &str) -> bool {
+    let whole = serde_json::to_value(object).unwrap_or_default();
+    let shown = serde_json::from_str::<Value>(json).unwrap_or_default();
+    let key = whole.get(O::KEY_FIELD);
+    key.is_some() && shown.get(O::KEY_FIELD) == key
 }

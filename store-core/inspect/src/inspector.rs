@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::future::pending;
+use std::marker::PhantomData;
 use std::sync::Arc;
 
 use axum::Router;
@@ -19,13 +20,40 @@ use crate::routes::{self, Tables};
 use crate::table::{Table, key_text, parse, to_json};
 
 /// Builds the page and its read-only API. They show only the tables that you add.
+///
+/// You must choose who may read them, with [`token`](Self::token) or [`without_token`](Self::without_token). This does not compile:
+///
+/// ```compile_fail,E0277
+/// fn routes<S: store_core::Schema>(store: &store_core::Store<S>) -> axum::Router {
+///     store_inspect::Inspector::new(store).router()
+/// }
+/// ```
 #[must_use = "call `router`, and serve that"]
-pub struct Inspector<S: Schema> {
+pub struct Inspector<S: Schema, A = AccessUnchosen> {
     metrics: Metrics<S>,
     tables: Tables<S>,
     token: Option<Arc<str>>,
     stop: Stop,
+    access: PhantomData<A>,
 }
+
+/// Marks an [`Inspector`] before the call of `token` or `without_token`.
+#[derive(Debug)]
+pub enum AccessUnchosen {}
+
+/// Marks an [`Inspector`] after the call of `token` or `without_token`.
+#[derive(Debug)]
+pub enum AccessChosen {}
+
+/// The condition of [`Inspector::router`]: the program has chosen who may read the data.
+#[diagnostic::on_unimplemented(
+    message = "the inspector needs a token, because it shows the objects of your tables",
+    label = "call `.token(TOKEN)` before this",
+    note = "call `.without_token()` instead if everyone who reaches the port may read those objects"
+)]
+pub trait HasAccess {}
+
+impl HasAccess for AccessChosen {}
 
 impl<S: Schema> Inspector<S> {
     /// Shows the statistics of a store, and the members of its cluster. The router keeps the store open.
@@ -35,9 +63,12 @@ impl<S: Schema> Inspector<S> {
             tables: Tables::new(),
             token: None,
             stop: pending().boxed().shared(),
+            access: PhantomData,
         }
     }
+}
 
+impl<S: Schema, A> Inspector<S, A> {
     /// Shows a table with all its fields.
     pub fn table<O>(self) -> Self
     where
@@ -93,14 +124,18 @@ impl<S: Schema> Inspector<S> {
     ///
     /// # Panics
     /// If the token is empty, or contains anything but visible ASCII characters.
-    pub fn token(mut self, token: &str) -> Self {
+    pub fn token(self, token: &str) -> Inspector<S, AccessChosen> {
         let is_valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
         assert!(
             is_valid,
             "a token consists of one or more visible ASCII characters"
         );
-        self.token = Some(token.into());
-        self
+        self.with_access(Some(token.into()))
+    }
+
+    /// Lets everyone who reaches the routes read all that they show. Use it on a private port, or behind your own authentication.
+    pub fn without_token(self) -> Inspector<S, AccessChosen> {
+        self.with_access(None)
     }
 
     /// Ends the page's streams when `signal` completes, like [`Feed::stop_on`](crate::Feed::stop_on).
@@ -111,7 +146,10 @@ impl<S: Schema> Inspector<S> {
 
     /// Returns the routes. Serve them, merge them into yours, or put them under any path with `Router::nest_service`. With
     /// `Router::nest`, axum does not find the page if its address ends with a slash.
-    pub fn router(self) -> Router {
+    pub fn router(self) -> Router
+    where
+        A: HasAccess,
+    {
         routes::router(self.metrics, self.tables, self.token, self.stop)
     }
 
@@ -121,6 +159,16 @@ impl<S: Schema> Inspector<S> {
         probes(&self.metrics.store).route("/metrics", routes::metrics(self.metrics.clone()))
     }
 
+    fn with_access(self, token: Option<Arc<str>>) -> Inspector<S, AccessChosen> {
+        Inspector {
+            metrics: self.metrics,
+            tables: self.tables,
+            token,
+            stop: self.stop,
+            access: PhantomData,
+        }
+    }
+
     fn add<O: Kind<S>>(mut self, table: Table<O>) -> Self {
         self.tables.insert(O::TABLE, Arc::new(table));
         self
@@ -128,7 +176,7 @@ impl<S: Schema> Inspector<S> {
 }
 
 /// Shows no token.
-impl<S: Schema> fmt::Debug for Inspector<S> {
+impl<S: Schema, A> fmt::Debug for Inspector<S, A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Inspector")
             .field("tables", &self.tables.keys())

@@ -3,6 +3,9 @@
 //! [tutorial]: crate#in-the-repository
 //! [`mirror.js`]: crate#in-the-repository
 //! [Metrics]: crate#in-the-repository
+//! [`Feed::map`]: Feed::map
+//! [`Feed::page_secret`]: Feed::page_secret
+//! [`Feed::public_keys`]: Feed::public_keys
 //! [`Feed::resumable`]: Feed::resumable
 //! [`Feed::stop_on`]: Feed::stop_on
 //! [`Feed::stream`]: Feed::stream
@@ -22,6 +25,7 @@
 //! - `store-core/inspect/page/mirror.js`
 //! - `store-core/statehouse/README.md`
 
+mod bearer;
 mod json;
 
 mod error;
@@ -31,6 +35,7 @@ mod metrics;
 
 mod limits;
 mod output;
+mod page_token;
 
 mod table;
 
@@ -49,12 +54,13 @@ mod routes;
 
 mod inspector;
 
+pub use bearer::bearer_token;
 pub use command_route::{
     command_route, command_route_without_id, serve_command, serve_command_without_id,
 };
 pub use error::{HttpError, problem_details};
 pub use feed::Feed;
-pub use inspector::Inspector;
+pub use inspector::{AccessChosen, AccessUnchosen, HasAccess, Inspector};
 pub use metrics::Metrics;
 pub use probes::probes;
 #[expect(deprecated, reason = "released programs use it")]

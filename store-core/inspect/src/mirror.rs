@@ -13,9 +13,10 @@ use ring::digest::{SHA256, digest};
 use serde::Serialize;
 use serde_json::json;
 use store_core::{
-    EventBatch, Followed, Kind, Position, Query, Read as _, ResultChange, Schema, Snapshot, Store,
-    ViewError, Watch,
+    EventBatch, Followed, Kind, Object, Position, Query, Read as _, ResultChange, Schema, Snapshot,
+    Store, ViewError, Watch,
 };
+use store_service::check_finite;
 use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -23,7 +24,7 @@ use crate::changes::{CHECK_TIME, Check, Item, Source};
 use crate::encoders::Encoders;
 use crate::error::HttpError;
 use crate::limits::{PAGE_BYTES, ROWS_MAX};
-use crate::output::{Show, one_line};
+use crate::output::{Show, no_json_form, one_line};
 use crate::table::KeyText;
 
 /// A portion of the result takes no further object once its JSON has this size.
@@ -107,7 +108,9 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
                     r#""type":"complete""#.to_owned()
                 }
                 Item::Followed(Followed::Changes(batch)) => {
-                    let Some(changes) = self.encode(batch).await.map_err(End::Failed)? else {
+                    // An object without a JSON form may be corrected by now. A client that resumes would meet it at each attempt, so
+                    // the newest result decides whether the stream fails.
+                    let Ok(Some(changes)) = self.encode(batch).await else {
                         source.restart(follow());
                         continue;
                     };
@@ -180,7 +183,7 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         {
             add(
                 &mut list,
-                &KeyText::of(object.key()),
+                &key_text(&*object)?,
                 Some(&(self.show)(&object)?),
             );
         }
@@ -205,11 +208,12 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
             match change {
                 _ if list.len() > PAGE_BYTES => return Ok(None),
                 ResultChange::Entered(new) => {
-                    add(&mut list, &KeyText::of(new.key()), Some(&(self.show)(new)?));
+                    add(&mut list, &key_text(&**new)?, Some(&(self.show)(new)?));
                 }
                 ResultChange::Changed { old, new } => {
                     // Equal keys can have different texts, such as one instant in two time zones.
-                    let [old_key, new_key] = [old, new].map(|it| KeyText::of(it.key()));
+                    let old_key = key_text(&**old)?;
+                    let new_key = key_text(&**new)?;
                     let json = (self.show)(new)?;
                     if old_key != new_key {
                         add(&mut list, &old_key, None);
@@ -219,7 +223,7 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
                     add(&mut list, &new_key, Some(&json));
                 }
                 ResultChange::Left { old, new } => match old.or(new) {
-                    Some(object) => add(&mut list, &KeyText::of(object.key()), None),
+                    Some(object) => add(&mut list, &key_text(&**object)?, None),
                     None => return Ok(None),
                 },
             }
@@ -231,6 +235,11 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         let sent = self.client.send_timeout(event, patience).await;
         sent.map_err(|_| End::Unread)
     }
+}
+
+fn key_text<O: Object<Key: Serialize>>(object: &O) -> Result<KeyText, HttpError> {
+    check_finite::<serde_json::Error>(object.key()).map_err(no_json_form::<O>)?;
+    Ok(KeyText::of(object.key()))
 }
 
 /// Adds a put to a list of changes, or a delete if there is no object.

@@ -1,5 +1,7 @@
 //! A query of the program's own routes: in pages, and as server-sent events.
 
+use std::sync::Arc;
+
 use axum::extract;
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
@@ -11,8 +13,10 @@ use store_core::{
 
 use crate::changes::{self, Check};
 use crate::error::HttpError;
+use crate::json;
 use crate::limits::{self, fitting, require_state};
-use crate::output::{self, Show, json, one_line};
+use crate::output::{self, Show, one_line};
+use crate::page_token::{Seal, is_sealed};
 
 const RESET: &str = r#"{"reset":true}"#;
 
@@ -48,7 +52,14 @@ pub async fn query_page<S: Schema, O: Kind<S> + Serialize>(
     uri: &Uri,
 ) -> Result<Response, HttpError> {
     let request = PageRequest::new(store, uri).await?;
-    request.answer(&query, &|object| json(object, object))
+    request.answer(&query, &output::whole, None)
+}
+
+/// What keeps the tokens of a mapped feed from showing more than its objects do.
+pub(crate) struct Secrecy<O> {
+    pub(crate) seal: Arc<Seal>,
+    /// Whether the JSON that the map has made of an object shows its primary key.
+    pub(crate) shows_key: fn(&O, &str) -> bool,
 }
 
 /// The parameters of a page, and the newest state.
@@ -73,8 +84,19 @@ impl<S: Schema> PageRequest<S> {
         &self,
         query: &Query<O>,
         show: &Show<O>,
+        secrecy: Option<&Secrecy<O>>,
     ) -> Result<Response, HttpError> {
-        let (view, after) = (&self.view, self.after.as_deref());
+        let view = &self.view;
+        let after = match (&self.after, secrecy) {
+            // A client can forge a plain token, and would learn a hidden key from where the pages of its guesses begin.
+            (Some(token), Some(secrecy))
+                if is_sealed(token) || !self.has_public_order(query, show, secrecy) =>
+            {
+                Some(secrecy.seal.open(token)?)
+            }
+            (after, _) => after.clone(),
+        };
+        let after = after.as_deref();
         let read = |rows| match view.page_after(query.clone(), rows, after) {
             Err(PageError::IndexOrder { .. }) => view.page_by_index(query.clone(), rows, after),
             page => page,
@@ -84,10 +106,34 @@ impl<S: Schema> PageRequest<S> {
         if rows < page.objects.len() {
             page = read(rows)?;
         }
-        let objects: Result<Vec<_>, _> = page.objects.iter().map(|object| show(object)).collect();
-        let (objects, next) = (objects?.join(","), serde_json::json!(page.next));
+        let objects = page.objects.iter().map(|object| show(object));
+        let objects = objects.collect::<Result<Vec<_>, _>>()?;
+        let last = page.objects.last().zip(objects.last());
+        let next = page.next.map(|token| match (secrecy, last) {
+            (Some(secrecy), Some((object, shown)))
+                if !((secrecy.shows_key)(object, shown)
+                    && self.has_public_order(query, show, secrecy)) =>
+            {
+                secrecy.seal.close(token)
+            }
+            _ => token,
+        });
+        let (objects, next) = (objects.join(","), serde_json::json!(next));
         let body = format!(r#"{{"objects":[{objects}],"next":{next}}}"#);
         Ok(output::response("application/json", body.into()))
+    }
+
+    /// Whether the pages follow the primary key, and the map shows it. The first object decides, so that no token affects the answer.
+    fn has_public_order<O: Kind<S>>(
+        &self,
+        query: &Query<O>,
+        show: &Show<O>,
+        secrecy: &Secrecy<O>,
+    ) -> bool {
+        let shows_key =
+            |first: &Arc<O>| show(first).is_ok_and(|it| (secrecy.shows_key)(first, &it));
+        let page = self.view.page_after(query.clone(), 1, None);
+        page.is_ok_and(|page| page.objects.iter().all(shows_key))
     }
 }
 
@@ -159,7 +205,7 @@ fn data<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
     if fitting(objects.iter().copied()) < objects.len() {
         return None;
     }
-    Some(one_line(&serde_json::to_string(&changes).ok()?))
+    Some(one_line(&json::to_string(&changes).ok()?))
 }
 
 async fn check<S: Schema>(store: Option<Store<S>>) -> Option<Check> {

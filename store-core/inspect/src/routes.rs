@@ -6,9 +6,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
-use axum::http::header::{
-    AUTHORIZATION, CACHE_CONTROL, CONTENT_TYPE, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
-};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get};
@@ -24,6 +22,7 @@ use store_core::{EventBatch, Position, Schema, Store};
 use store_service::ReconcilerStatus;
 use tokio::sync::Semaphore;
 
+use crate::bearer::bearer_token;
 use crate::changes::{Check, Stop};
 use crate::error::HttpError;
 use crate::metrics::{Metrics, unix_seconds};
@@ -94,21 +93,12 @@ pub(crate) fn router<S: Schema>(
 
 async fn guard(State(token): State<Option<Arc<str>>>, request: Request, next: Next) -> Response {
     if let Some(token) = token {
-        let given = request
-            .headers()
-            .get(AUTHORIZATION)
-            .and_then(|value| value.as_bytes().strip_prefix(b"Bearer "));
+        let given = bearer_token(request.headers()).unwrap_or_default();
         // The time that it takes to compare digests says nothing about the token.
-        if digest(&SHA256, given.unwrap_or_default()).as_ref()
-            != digest(&SHA256, token.as_bytes()).as_ref()
+        if digest(&SHA256, given.as_bytes()).as_ref() != digest(&SHA256, token.as_bytes()).as_ref()
         {
             let text = "the token is missing or wrong; send it as `Authorization: Bearer TOKEN`";
-            return (
-                StatusCode::UNAUTHORIZED,
-                [(WWW_AUTHENTICATE, "Bearer")],
-                text,
-            )
-                .into_response();
+            return HttpError::new(StatusCode::UNAUTHORIZED, text).into_response();
         }
     }
     let headers = [

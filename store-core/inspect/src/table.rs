@@ -8,6 +8,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 use store_core::{Event, Kind, Object, Query, Read as _, Schema, Snapshot, Watch};
 
+use crate::json;
 use crate::limits::fitting;
 
 /// Which rows to return. Keys are text.
@@ -93,8 +94,7 @@ impl<S: Schema, O: Kind<S>> AnyTable<S> for Table<O> {
 
 /// Converts a value. An error takes its place, so that one object cannot hide a table.
 pub(crate) fn to_json(value: &(impl Serialize + ?Sized)) -> Value {
-    serde_json::to_value(value)
-        .unwrap_or_else(|error| json!(format!("cannot be shown as JSON: {error}")))
+    json::to_value(value).unwrap_or_else(|error| json!(format!("cannot be shown as JSON: {error}")))
 }
 
 /// Returns a string as it is, and any other key as JSON.
@@ -110,12 +110,12 @@ pub(crate) struct KeyText {
 
 impl KeyText {
     pub(crate) fn of<K: Serialize + ?Sized>(key: &K) -> Self {
-        let (text, is_string) = match serde_json::to_value(key) {
+        let (text, is_string) = match json::to_value(key) {
             Ok(Value::String(text)) => (text, true),
             Ok(other) => (other.to_string(), false),
             // A `Value` holds no number of more than 64 bits, but a text does.
             Err(_) => (
-                serde_json::to_string(key).unwrap_or_else(|_| to_json(key).to_string()),
+                json::to_string(key).unwrap_or_else(|_| to_json(key).to_string()),
                 false,
             ),
         };

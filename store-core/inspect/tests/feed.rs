@@ -323,7 +323,8 @@ async fn a_page_shows_the_mapped_objects() {
     assert_eq!(body, r#"{"objects":[6,6],"next":null}"#);
     let no_json = feed.map(|_| BTreeMap::from([((), 0)]));
     let error = no_json.page(shown(), &Uri::default()).await.unwrap_err();
-    assert!(error.to_string().ends_with("its key is 0"), "{error}");
+    // The map hides the key, so the error does, too.
+    assert!(error.to_string().ends_with("log has its key"), "{error}");
 }
 
 /// The log of a member that receives transactions and confirms reads only when the test says so.

@@ -86,7 +86,7 @@ async fn every_layer_works_on_the_directory_of_a_manager_with_more_tables() {
 
     let inspector = Inspector::new(store).table::<Quota>();
     let inspector = inspector.table_with_text_keys::<Service>(Id::new, |_| ().into());
-    let router = inspector.router();
+    let router = inspector.without_token().router();
     for table in ["quota", "service"] {
         let request = hyper::Request::get(format!("/api/tables/{table}")).body(String::new());
         let response = router.clone().oneshot(request.unwrap()).await.unwrap();

@@ -23,14 +23,14 @@ pub(crate) fn start(store: &Store<Tables>) -> Router {
     tokio::spawn(expire::<Job, _>(store));
 
     let commands = Commands::new(store);
-    let inspector = Inspector::new(store).commands(&commands).router();
+    let inspector = Inspector::new(store).commands(&commands).without_token();
     Router::new()
         .route("/{tenant}/requests/{id}", post(send).with_state(commands))
         .route("/{tenant}/jobs", get(list))
         .route("/{tenant}/events", get(events).with_state(Feed::new(store)))
         .route("/ready", get(ready))
         .with_state(store.clone())
-        .merge(inspector)
+        .merge(inspector.router())
 }
 
 /// Makes a job ready when its delay or its claim has ended.

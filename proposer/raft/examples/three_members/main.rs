@@ -204,7 +204,7 @@ async fn run(id: MemberId, dir: &str, address: &str) -> Result<(), Failure> {
         .route("/services/{name}/events", get(events))
         .with_state(Feed::new(&store))
         .merge(command_route(commands))
-        .merge(inspector.router());
+        .merge(inspector.without_token().router());
     tokio::select! {
         served = axum::serve(TcpListener::bind(address).await?, routes) => Ok(served?),
         end = expiry.run(|item| expire(&store, item)) => Err(end.into()),

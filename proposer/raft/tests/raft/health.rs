@@ -19,7 +19,10 @@ use crate::support::*;
 
 /// Returns the status and the text of an answer.
 fn get<S: Schema>(store: &Store<S>, path: &str) -> (u16, String) {
-    let routes: Router = Inspector::new(store).router().merge(probes(store));
+    let routes: Router = Inspector::new(store)
+        .without_token()
+        .router()
+        .merge(probes(store));
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .build()

@@ -47,7 +47,13 @@ fn nothing_is_served_until_the_member_has_a_state() {
 
     let member = cluster.restart(FOUR);
     let (store, all) = (&member.store, Query::<Job>::all);
-    let (view, router) = (store.view(), Inspector::new(store).table::<Job>().router());
+    let (view, router) = (
+        store.view(),
+        Inspector::new(store)
+            .table::<Job>()
+            .without_token()
+            .router(),
+    );
     assert!(!view.clone().has_state());
     let saved = store.backup().allow_stale().to_file(&file).wait();
     assert!(matches!(saved, Err(BackupError::NoState)), "{saved:?}");

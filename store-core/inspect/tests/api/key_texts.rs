@@ -29,7 +29,7 @@ where
         + DeserializeOwned,
 {
     let store = Store::<S>::new(Loopback::new()).unwrap();
-    let inspector = Inspector::new(&store).table::<O>().router();
+    let inspector = Inspector::new(&store).table::<O>().without_token().router();
     let feed = Feed::<O, S>::new(&store).stream(Query::all(), &HeaderMap::new());
     let mut client = Client(feed.into_body().into_data_stream(), BTreeSet::new());
     client.read_until("complete").await;

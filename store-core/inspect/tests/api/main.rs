@@ -1,6 +1,8 @@
 //! The HTTP API. `page/page.test.js` tests the page in a browser.
 
 mod key_texts;
+mod mapped_pages;
+mod numbers;
 
 use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU128;
@@ -183,6 +185,28 @@ async fn all_data_needs_the_token_and_nothing_writes() {
 }
 
 #[tokio::test]
+async fn the_scheme_of_the_token_follows_rfc_9110() {
+    let (_store, router) = start();
+    for (header, status) in [
+        ("bearer sesame", 200),
+        ("BEARER   sesame", 200),
+        ("Bearer Sesame", 401),
+        ("Bearersesame", 401),
+        ("Basic sesame", 401),
+        ("Bearer ", 401),
+    ] {
+        let request = Request::get("/inspect/api/overview").header("authorization", header);
+        let response = router.clone().oneshot(request.body(Body::empty()).unwrap());
+        let response = response.await.unwrap();
+        assert_eq!(response.status(), status, "{header}");
+        assert_eq!(
+            response.headers().contains_key("www-authenticate"),
+            status == 401
+        );
+    }
+}
+
+#[tokio::test]
 async fn changes_continue_a_page_and_streams_are_limited() {
     let (store, router) = start();
     let page = get(&router, "/api/tables/user").await;
@@ -281,7 +305,7 @@ async fn metrics_cover_commands() {
     let store = Store::with_options(Loopback::new(), clock.store_options()).unwrap();
     let commands = Commands::new(&store);
     let inspector = Inspector::new(&store).commands(&commands);
-    let router = Router::new().nest_service("/inspect", inspector.router());
+    let router = Router::new().nest_service("/inspect", inspector.without_token().router());
     for _ in 0..2 {
         commands
             .send(&RequestId::random(), &Refuse)
@@ -325,7 +349,7 @@ async fn addresses_characters_and_wide_numbers_are_keys_of_pages() {
         Letter: char = [r#""1""#, r#""a""#];
         Serial: NonZeroU128 = ["18446744073709551616", "18446744073709551617"];
     };
-    let router = Router::new().nest_service("/inspect", inspector.router());
+    let router = Router::new().nest_service("/inspect", inspector.without_token().router());
     for (table, keys) in tables {
         let [first, second] = keys.map(|key| key.trim_matches('"'));
         for (selection, key) in [("after", first), ("key", second)] {
@@ -460,7 +484,7 @@ async fn the_signal_ends_a_stream_of_the_page() {
     let inspector = Inspector::new(&start().0)
         .table::<User>()
         .stop_on(tokio::time::sleep(minute));
-    let router = Router::new().nest_service("/inspect", inspector.router());
+    let router = Router::new().nest_service("/inspect", inspector.without_token().router());
     let lines = tokio::time::timeout(2 * minute, text(&router, "/api/tables/user/changes", 200));
     assert!(lines.await.unwrap().contains("reset"));
 }
@@ -498,7 +522,10 @@ async fn the_page_and_a_feed_show_the_value_of_a_stowed_field() {
     let pod = Pod { id, meta, hosts };
     store.update(|tx| tx.create(pod.clone())).unwrap();
 
-    let inspector = Inspector::new(&store).table::<Pod>().router();
+    let inspector = Inspector::new(&store)
+        .table::<Pod>()
+        .without_token()
+        .router();
     let router = Router::new().nest_service("/inspect", inspector);
     let rows = get(&router, "/api/tables/pod").await.to_string();
     assert!(rows.contains(expected), "{rows}");

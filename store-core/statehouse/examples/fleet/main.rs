@@ -58,7 +58,8 @@ async fn run(args: Args) -> Result<(), Failure> {
     let page = Inspector::new(store)
         .table::<Agent>()
         .table::<Token>()
-        .table::<Job>();
+        .table::<Job>()
+        .without_token();
     let operator =
         command_route(commands).nest_service("/inspect", page.stop_on(shutdown.begun()).router());
     let serve = async |address: &str, routes| -> Result<(), Failure> {

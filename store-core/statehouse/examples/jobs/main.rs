@@ -170,7 +170,10 @@ async fn serve(store: &Store<Tables>, address: &str, shutdown: &Shutdown) -> Res
     // The service itself runs the jobs of the worker `ant`. Step 9 adds another worker.
     let waiting = Job::BY_STATE.eq(&State::Waiting);
     let reconciler = Reconciler::new(store, waiting.and(Job::BY_WORKER.eq("ant")));
+    let token = RequestId::random(); // Any secret text will do.
+    eprintln!("the live page is at http://{address}/inspect#token={token}");
     let inspector = Inspector::new(store)
+        .token(token.as_str())
         .table::<Worker>()
         .table::<Job>()
         .reconciler("jobs", reconciler.status());

@@ -57,7 +57,8 @@ async fn serve(settings: Settings, shutdown: Shutdown) -> Result<(), Failure> {
     let api = listen(&settings.listen_http, api, &shutdown);
     let metrics = inspector.monitoring();
     let metrics = listen(&settings.listen_monitoring, metrics, &shutdown);
-    let page = listen(&settings.listen_page, inspector.router(), &shutdown);
+    let page = inspector.without_token().router(); // By default, only the pod itself reaches this port.
+    let page = listen(&settings.listen_page, page, &shutdown);
     tokio::select! {
         served = async { tokio::try_join!(api, metrics, page) } => served.map(drop)?,
         () = shutdown.deadline() => {} // A stalled client would block the shutdown forever.

@@ -127,7 +127,7 @@ impl<S: Schema, O: Kind<S, Key = u64>> Member for Running<S, O> {
     }
 
     fn routes(&self) -> axum::Router {
-        Inspector::new(&self.1).router()
+        Inspector::new(&self.1).without_token().router()
     }
 
     fn state(&self) -> (Version, String) {

@@ -133,3 +133,38 @@ async fn a_number_that_json_lacks_is_not_sent() {
         );
     }
 }
+
+/// The guide "Agents" advised `#[serde(other)]`, which takes only a variant without fields.
+#[tokio::test]
+async fn the_advised_last_variant_takes_any_unknown_one() {
+    #[derive(Serialize)]
+    enum New {
+        Waiting,
+        Paused,
+        Failed { code: u8 },
+    }
+    #[derive(Deserialize)]
+    enum Old {
+        Waiting,
+        #[serde(untagged)]
+        Other(serde::de::IgnoredAny),
+    }
+
+    let store = Store::new(Loopback::new()).unwrap();
+    for shown in 0..3 {
+        put(&store, &Name::Number(shown.into()), shown, 0);
+    }
+    let feed = Feed::<Port, _>::new(&store).map(|it| match it.shown {
+        0 => New::Waiting,
+        1 => New::Paused,
+        code => New::Failed { code },
+    });
+    let stream = get(async move |headers: HeaderMap| feed.stream(Query::all(), &headers));
+    let port = listen(Router::new().route("/", stream)).await;
+    let view = client(port).mirror::<Old>("/").await.unwrap().view();
+    let states: Vec<_> = view.iter().map(|(_, state)| state).collect();
+    assert!(matches!(
+        states[..],
+        [Old::Waiting, Old::Other(_), Old::Other(_)]
+    ));
+}

@@ -10,7 +10,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use ring::digest::{SHA256, digest};
 use statehouse::inspect::{
-    Feed, HttpError, problem_details, serve_command, serve_command_without_id,
+    Feed, HttpError, bearer_token, problem_details, serve_command, serve_command_without_id,
 };
 use statehouse::prelude::*;
 use statehouse::service::Shutdown;
@@ -63,9 +63,7 @@ impl FromRequestParts<Service> for Caller {
     async fn from_request_parts(request: &mut Parts, service: &Service) -> Result<Self, HttpError> {
         let unknown =
             || HttpError::new(StatusCode::UNAUTHORIZED, "the token is missing or unknown");
-        let header = request.headers.get("authorization");
-        let token = header.and_then(|it| it.to_str().ok()?.strip_prefix("Bearer "));
-        let hash = hash_of(token.ok_or_else(unknown)?);
+        let hash = hash_of(bearer_token(&request.headers).ok_or_else(unknown)?);
         // A follower may not have seen a new token or a revocation yet.
         let view = service.store.view_latest().await?;
         let agent = view.get::<Token>(&hash).ok_or_else(unknown)?.agent.clone();
@@ -80,8 +78,8 @@ async fn report(
     headers: HeaderMap,
     Json(report): Json<Report>,
 ) -> Result<Response, HttpError> {
-    // All clients share the receipts, so `r1` of the agent `ant` becomes `"ant"r1`. The whole ID may have 128 bytes.
-    let id = format!("{agent:?}{id}").parse()?;
+    // All clients share the receipts, so the ID includes the agent's name. Its hash fits the limit of an ID, however long that name is.
+    let id = hash_of(&format!("{agent:?}{id}")).parse()?;
     let request = Request::Report { agent, report };
     Ok(serve_command(&service.commands, &id, &request, &headers).await)
 }

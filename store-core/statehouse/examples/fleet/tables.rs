@@ -61,6 +61,13 @@ impl TypedCommand for Request {
         let meta = Meta::default();
         match self {
             Self::Grant { agent, hash } => {
+                if hash.len() != 64 || !hash.bytes().all(|it| it.is_ascii_hexdigit()) {
+                    // The text may be the token itself, so the refusal does not quote it.
+                    let reason =
+                        "`hash` must be the SHA-256 of the token, as 64 hexadecimal digits"
+                            .to_owned();
+                    return Err(StoreRefusal::Invalid { reason }.into());
+                }
                 if tx.get::<Agent>(agent).is_none() {
                     tx.create(Agent {
                         name: agent.clone(),

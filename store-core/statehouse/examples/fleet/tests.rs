@@ -129,6 +129,43 @@ async fn an_agent_sees_and_finishes_only_its_own_jobs_until_its_token_is_revoked
     until(|| mirror.view().len() == 2).await;
 }
 
+#[tokio::test]
+async fn a_grant_takes_only_a_hash() {
+    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    let uncut = format!("{}  -", hash_of("token"));
+    for hash in [String::new(), "my token".into(), "g".repeat(64), uncut] {
+        let agent = "ant".to_owned();
+        let grant = Request::Grant { agent, hash };
+        fleet.commands.send_without_id(&grant).await.unwrap_err();
+    }
+}
+
+/// The request ID of such an agent was too long, so it repeated its job for ever.
+#[tokio::test]
+async fn an_agent_with_a_long_name_finishes_its_job() {
+    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    let (name, dir) = ("n".repeat(200), tempfile::tempdir().unwrap());
+    fleet.grant(&name, "token").await;
+    fleet.submit(1, &name).await;
+    let agent = client(&fleet.serve().await, &dir.path().join("token"), "token");
+    let finish = agent::Report::Finish { id: 1 };
+    agent.send(&RequestId::random(), &finish).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_scheme_has_any_case_and_the_token_is_never_empty() {
+    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    fleet.grant("ant", "token").await;
+    fleet.grant("bee", "").await;
+    let url = fleet.serve().await;
+    for (header, is_valid) in [("bearer  token", true), ("Bearer ", false)] {
+        let headers = move || async move { Ok([("authorization", header.to_owned())]) };
+        let client = Client::new([&url]).unwrap().headers(headers);
+        let sent = client.send_without_id(&agent::Report::Heartbeat).await;
+        assert_eq!(sent.is_ok(), is_valid, "{sent:?}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_agent_works_through_a_follower() {
     let cluster = TestCluster::start(Store::<Tables>::new);

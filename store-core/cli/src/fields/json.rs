@@ -74,10 +74,12 @@ pub(super) fn parts(text: &[u8], max: usize) -> Result<Vec<Part<'_>>> {
 
 /// Returns the text with another value in each of the chosen parts.
 pub(super) fn with_other_values(text: &[u8], parts: &[Part<'_>], chosen: &[usize]) -> Vec<u8> {
-    let (mut changed, mut end) = (Vec::with_capacity(text.len()), 0);
+    const OTHER: &[u8] = br#""\u0000?""#;
+    let mut changed = Vec::with_capacity(text.len() + chosen.len() * OTHER.len());
+    let mut end = 0;
     for value in chosen.iter().map(|at| &parts[*at].value) {
         changed.extend(&text[end..value.start]);
-        changed.extend(br#""\u0000?""#);
+        changed.extend(OTHER);
         end = value.end;
     }
     changed.extend(&text[end..]);

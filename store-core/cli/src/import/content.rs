@@ -90,7 +90,8 @@ impl<S: Schema> Content<S> {
             })
         });
         thread::scope(|scope| -> Result {
-            let (mut ahead, mut jobs) = (Ahead::new(scope, 0), jobs.fuse());
+            // This thread does the first job, so a small export and an early mistake need no other.
+            let (mut ahead, mut jobs) = (Ahead::new(scope, 1), jobs.fuse());
             for (line, parsed) in iter::from_fn(|| ahead.next_of(&mut jobs)).flatten() {
                 if end.is_some() {
                     return Err(format!("line {line}: the export has already ended; add objects before the line with `end`").into());

@@ -81,7 +81,7 @@ fn a_wrong_file_is_refused_in_little_memory() {
     let site = Site::new();
     let items = vec![r#"{"a":0}"#; 300_000].join(",");
     let fields: Vec<_> = (0..200_000).map(|it| format!(r#""f{it}":0"#)).collect();
-    // With only one job, the calling thread does the work, and only that thread is measured.
+    // Only this thread is measured, and it does the first job. So the mistake follows the header.
     let lines: Vec<_> = EXPORT.lines().collect();
     let with = |more: &str| {
         let job = lines[5].replace(r#""port":82"#, &format!(r#""port":82,{more}"#));

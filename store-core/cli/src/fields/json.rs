@@ -16,17 +16,20 @@ struct Open {
     current: Option<usize>,
 }
 
-pub(super) fn parts(text: &[u8]) -> Result<Vec<Part<'_>>> {
+/// Returns the first `max` parts. If the text is cut off within a part, that part has an empty value.
+pub(super) fn parts(text: &[u8], max: usize) -> Result<Vec<Part<'_>>> {
     let (mut parts, mut open) = (Vec::<Part<'_>>::new(), Vec::<Open>::new());
     let (mut string, mut bytes) = (&text[..0], text.iter().enumerate());
     while let Some((at, byte)) = bytes.next() {
         let mut begin = |within: &mut Open, step, start| {
-            within.current = Some(parts.len());
-            parts.push(Part {
-                parent: within.part,
-                step,
-                value: start..start,
-            });
+            if parts.len() < max {
+                within.current = Some(parts.len());
+                parts.push(Part {
+                    parent: within.part,
+                    step,
+                    value: start..start,
+                });
+            }
         };
         match (byte, open.last_mut()) {
             (b'"', _) => {
@@ -71,10 +74,12 @@ pub(super) fn parts(text: &[u8]) -> Result<Vec<Part<'_>>> {
 
 /// Returns the text with another value in each of the chosen parts.
 pub(super) fn with_other_values(text: &[u8], parts: &[Part<'_>], chosen: &[usize]) -> Vec<u8> {
-    let (mut changed, mut end) = (Vec::with_capacity(text.len()), 0);
+    const OTHER: &[u8] = br#""\u0000?""#;
+    let mut changed = Vec::with_capacity(text.len() + chosen.len() * OTHER.len());
+    let mut end = 0;
     for value in chosen.iter().map(|at| &parts[*at].value) {
         changed.extend(&text[end..value.start]);
-        changed.extend(br#""\u0000?""#);
+        changed.extend(OTHER);
         end = value.end;
     }
     changed.extend(&text[end..]);

@@ -15,7 +15,7 @@ pub(crate) struct Request {
     /// No attempt that the caller knows of has committed at or before this version.
     pub(crate) since: u64,
     /// Whether there may be earlier attempts that the caller does not know of.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_be_retry: bool,
     #[serde(with = "serde_bytes")]
     pub(crate) command: Vec<u8>,
@@ -168,6 +168,25 @@ pub(crate) fn decode_value<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_possible_retry_and_its_answers_keep_their_format() {
+        let request = Request {
+            id: "1".parse().ok(),
+            since: 0,
+            may_be_retry: true,
+            command: vec![1],
+        };
+        let messages = [
+            encode(&request),
+            Answer::AlreadyRun.encode(),
+            Answer::Unprotected.encode(),
+        ];
+        assert_eq!(
+            messages.concat(),
+            include_bytes!("../tests/fixtures/retry-messages-1")
+        );
+    }
 
     #[test]
     fn an_excess_keeps_its_format_and_release_0_2_11_reads_a_failure() {

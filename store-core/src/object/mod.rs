@@ -52,7 +52,7 @@ use crate::object::measurement::Measurement;
 use crate::object::meta::Meta;
 use crate::object::reference::References;
 
-/// A value may change in this many round trips. `Some(None)` needs two to become the default of a field that is skipped if `None`.
+/// A value may change in this many round trips. A decoder may normalize a value to `None`, which a second trip turns into the default.
 pub(crate) const ROUND_TRIP_CHANGES_MAX: usize = 4;
 
 /// Maximum capacity of one of the [`BUFFERS`].

@@ -53,7 +53,7 @@ pub(crate) enum Value {
         cache: u8,
     },
     Optional(Option<Option<u8>>),
-    /// `Some(None)` becomes `None`, which becomes the default.
+    /// `None` becomes the default.
     Defaulted {
         #[serde(default = "one", skip_serializing_if = "Option::is_none")]
         limit: Option<Option<u8>>,
@@ -156,7 +156,7 @@ impl Value {
         let number = random.number();
         let [byte, ..] = number.to_le_bytes();
         let bytes = number.to_le_bytes().into_iter().take(random.below(9));
-        let optional = [None, Some(None), Some(Some(byte))][random.below(3)];
+        let optional = [None, Some(Some(byte))][random.below(2)];
         let floats = [f64::NAN, -0.0, f64::INFINITY, f64::from_bits(number)];
         let value = match random.below(13) {
             0 => Self::Required { args: vec![byte] },
@@ -182,7 +182,7 @@ impl Value {
     fn refused(random: &mut Random) -> (Self, &'static str) {
         let restless = RESTLESS.unwrap();
         let more = [("size".to_owned(), 2)].into();
-        match random.below(12) {
+        match random.below(14) {
             0 => (Self::Required { args: Vec::new() }, "missing field `args`"),
             1 => (Self::Flattened { size: 1, more }, "duplicate field `size`"),
             2 => (
@@ -200,6 +200,8 @@ impl Value {
             8 => (Self::Custom(Custom(2)), "panicked: in the decoder"),
             9 => (Self::Custom(Custom(3)), "no encoding"),
             10 => (Self::Custom(Custom(4)), restless),
+            11 => (Self::Optional(Some(None)), "encoded like `None`"),
+            12 => (Self::Map([(1, Some(None))].into()), "encoded like `None`"),
             _ => (Self::Unknown, "unknown variant `Unknown`"),
         }
     }

@@ -131,7 +131,7 @@ fn a_combined_query_finds_and_deletes_what_its_model_says_or_is_refused() {
                 assert_eq!(found, ids, "{query:?}");
                 assert_eq!(store.view().count(query.clone()), ids.len(), "{query:?}");
 
-                store.delete_where(query.clone()).unwrap();
+                assert_eq!(store.delete_where(query.clone()).unwrap().count, ids.len());
                 let is_deleted = |id| store.view().get::<Build>(&id).is_none();
                 assert!(
                     (0..BUILDS).all(|id| is_deleted(id) == ids.contains(&id)),

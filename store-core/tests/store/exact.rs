@@ -104,7 +104,6 @@ fn a_debug_build_refuses_an_object_that_breaks_the_promise() {
     for (written, cause) in [
         (write(Value::Required { args: Vec::new() }), "missing field"),
         (write(Value::Skipped { cache: 1 }), "it changes"),
-        (write(Value::Optional(Some(None))), "it changes"),
         (lost, "it changes"),
     ] {
         let error = written.wait().unwrap_err().to_string();

@@ -75,7 +75,7 @@ async fn a_call_that_outlasts_its_receipt_does_not_apply_again() {
             commands.send(&id(number), &Increment::Plain).await.unwrap();
         }
     };
-    let first = id(1);
+    let first = id(1).assume_new();
     let (ended, ()) = tokio::join!(biased; commands.send(&first, &Increment::Plain), others);
     assert!(
         matches!(&ended, Err(CommandError::Unknown(what)) if what.contains("receipt may be gone")),

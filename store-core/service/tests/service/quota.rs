@@ -66,7 +66,7 @@ async fn the_refusal_keeps_its_format_and_release_0_2_9_reads_its_text() {
     let (store, log) = following(Vec::new());
     store.set_quota(Some(0));
     let refused = Commands::new(&store)
-        .send(&id(1), &Toggle(1))
+        .send(&id(1).assume_new(), &Toggle(1))
         .await
         .unwrap_err();
     let traffic = log.traffic.lock().unwrap().clone();

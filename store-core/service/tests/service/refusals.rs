@@ -119,7 +119,7 @@ async fn messages_and_receipts_without_values_keep_their_format() {
     let (store, log) = following(Vec::new());
     let commands = Commands::new(&store);
     commands
-        .call_with_id(&id(1), &Untyped(Increment::Plain))
+        .call_with_id(&id(1).assume_new(), &Untyped(Increment::Plain))
         .await
         .unwrap();
     commands
@@ -140,7 +140,10 @@ async fn messages_and_receipts_without_values_keep_their_format() {
 async fn a_value_keeps_its_format_and_release_0_2_2_reads_its_text() {
     let (store, log) = following(Vec::new());
     let commands = Commands::new(&store);
-    commands.send(&id(1), &Increment::Refuse).await.unwrap_err();
+    commands
+        .send(&id(1).assume_new(), &Increment::Refuse)
+        .await
+        .unwrap_err();
     let traffic = log.traffic.lock().unwrap().clone();
     assert_eq!(
         first_receipt(&store),

@@ -247,5 +247,14 @@ fn batch_each_returns_an_item_whose_cascade_is_too_large() {
     let delete =
         |tx: &mut Tx<'_>, name: &&str| Hardware::write(tx, |tx| tx.delete::<Host>(name).map(drop));
     let failed = crate::support::failures(store.batch_each(&["a", "b"], delete));
-    assert!(matches!(failed[..], [(0, store_core::ItemError::TooLarge)]));
+    assert!(matches!(
+        failed[..],
+        [
+            (0, store_core::ItemError::TooLarge),
+            (
+                1,
+                store_core::ItemError::Rejected(store_core::DeleteError::NotFound { .. })
+            )
+        ]
+    ));
 }

@@ -111,14 +111,14 @@ impl History {
         if past.epoch.is_some_and(|epoch| epoch != view.epoch()) {
             report.note(format!("{who} has a wrong epoch at {version}"));
         }
-        if State::seen(view, Scope::Everything) != past.state {
-            report.note(format!("{who} has a wrong state at {version}"));
-        }
         if !view.has_state() {
             if version != Version::ZERO {
                 report.note(format!("{who} denies having a state at {version}"));
             }
             return;
+        }
+        if State::seen(view, Scope::Everything) != past.state {
+            report.note(format!("{who} has a wrong state at {version}"));
         }
         let digest = view.digest().to_string();
         let stored = past.stored.get_or_insert_with(|| digest.clone());

@@ -99,10 +99,8 @@ fn listen(store: &Cluster, listener: &TcpListener) {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let store = Cluster::new(Journal::open_or_create(
-        "scheduler-state",
-        JournalOptions::default(),
-    )?)?;
+    let journal = Journal::open_or_create("scheduler-state", JournalOptions::default())?;
+    let store = Cluster::new(journal)?;
     let (api, listener) = (store.clone(), TcpListener::bind("127.0.0.1:8080")?);
     std::thread::spawn(move || listen(&api, &listener));
     Err(assign_jobs(&store).into())

@@ -191,12 +191,8 @@ const MEMBERS: [(MemberId, &str); 3] = [
 /// Runs a member that serves clients at `address`. `dir` contains its certificate.
 #[tokio::main]
 async fn run(id: MemberId, dir: &str, address: &str) -> Result<(), Failure> {
-    let store = Store::<Tables>::new(
-        Raft::builder(id)
-            .members(&MEMBERS)
-            .dir(dir)
-            .open_or_create()?,
-    )?;
+    let member = Raft::builder(id).members(&MEMBERS).dir(dir);
+    let store = Store::<Tables>::new(member.open_or_create()?)?;
     let expiry = Reconciler::new(&store, Query::<Lock>::all());
     let commands = Commands::<Request>::new(&store);
     let inspector = Inspector::new(&store)

@@ -15,8 +15,9 @@ type Finish = fn(Builder) -> Result<Raft<Changes<Jobs>>, StartError>;
 const KEY: [u8; 32] = [7; 32];
 /// The last steps of a builder.
 #[expect(deprecated, reason = "the earlier way to force must keep working")]
-const FINISHES: [(&str, Finish); 4] = [
+const FINISHES: [(&str, Finish); 5] = [
     ("open", Builder::open),
+    ("open_or_create", Builder::open_or_create),
     ("bootstrap", Builder::bootstrap),
     ("join", Builder::join),
     ("force_new_cluster", Builder::force_new_cluster),
@@ -87,12 +88,12 @@ fn fill(store: &Store<Jobs>, jobs: usize) {
 #[test]
 fn the_directory_of_a_closed_member_opens_again_while_its_handles_exist() {
     let dir = tempfile::tempdir().unwrap();
-    let start = || open(dir.path(), Place::Dir, &[Setting::Members], Builder::open).unwrap();
-    let old = start();
+    let start = |finish| open(dir.path(), Place::Dir, &[Setting::Members], finish).unwrap();
+    let old = start(Builder::open_or_create);
     until("it leads", || old.leading_term());
     fill(&old, 2);
     old.close();
-    let new = start();
+    let new = start(Builder::open);
     until("it has the jobs", || (jobs(&new) == 2).then_some(()));
     assert_eq!(jobs(&old), 2);
 }
@@ -155,7 +156,7 @@ fn in_an_empty_directory_each_pair_of_settings_has_its_effect_or_is_refused() {
     for (settings, (name, finish)) in pairs().flat_map(|pair| FINISHES.map(|last| (pair, last))) {
         let has = |setting| settings.contains(&setting);
         let starts = match name {
-            "open" => has(Setting::Members),
+            "open" | "open_or_create" => has(Setting::Members),
             "bootstrap" => true,
             "join" => !has(Setting::Backup),
             _ => false,
@@ -168,7 +169,7 @@ fn in_an_empty_directory_each_pair_of_settings_has_its_effect_or_is_refused() {
             assert_eq!(
                 (has_state, jobs(&store), dir.join("log/data-key").exists()),
                 (
-                    name != "join",
+                    name != "join" && (name != "open" || has(Setting::Backup)),
                     3 * usize::from(has(Setting::Backup)),
                     has(Setting::Key)
                 ),

@@ -286,7 +286,8 @@ fn a_journal_that_has_missed_its_takeover_says_so_and_can_make_up_for_it() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
     let (known, cluster) = (write_journal(&dir), cluster(base.path()));
-    let _empty = [ONE, TWO, THREE].map(|id| start(&cluster, id));
+    let create = |id| cluster.restart_with(id, RaftBuilder::open_or_create);
+    let _empty = [ONE, TWO, THREE].map(|id| create(id).unwrap());
     until("a report", || {
         base.path().join("2/log/stored").exists().then_some(())
     });

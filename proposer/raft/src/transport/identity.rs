@@ -20,8 +20,8 @@ use yasna::tags::TAG_UTCTIME;
 
 /// The certificates of a member, as PEM text.
 ///
-/// Both ends of a connection present one. So every certificate signed by the authority gives access to the cluster. Use an authority
-/// that signs nothing else, or [`identity_files`](crate::RaftBuilder::identity_files), which also checks the name of a caller.
+/// Both ends of a connection present one. A certificate gives access to the cluster if the authority has signed it, and it contains the
+/// [name](Self::name).
 #[derive(Clone)]
 pub struct Identity {
     /// The member's certificate, followed by intermediate ones. It must be valid for the server and for the client side.
@@ -30,7 +30,9 @@ pub struct Identity {
     pub key: Vec<u8>,
     /// The certificates of the authority that signs those of all members.
     pub authority: Vec<u8>,
-    /// The name that the certificates of all members contain. If `None`, each contains the host of its member's address.
+    /// A DNS name that the certificates of all members contain, and no others of the authority. It need not resolve.
+    ///
+    /// Only [`Tls::bind_admitting_all`](crate::Tls::bind_admitting_all) accepts `None`.
     pub name: Option<String>,
 }
 

@@ -39,9 +39,39 @@ enum Names {
 impl Tls {
     /// Listens at a local address. The other members reach this one at `advertised`, or at the local address if there is none.
     ///
+    /// The certificates at both ends of a connection must contain [`Identity::name`]. So the authority may also sign for other programs.
+    ///
+    /// # Errors
+    /// If the identity has no name, the address is in use, or a certificate or the key is invalid.
+    pub fn bind(
+        local: SocketAddr,
+        advertised: Option<String>,
+        identity: &Identity,
+    ) -> io::Result<Self> {
+        let name = identity.name.as_ref().ok_or_else(|| {
+            invalid(
+                "the identity has no name, so every certificate of its authority could act as a member; set `Identity::name` to a name \
+                 that only the members' certificates contain. If the authority signs for nobody else, call `Tls::bind_admitting_all`",
+            )
+        })?;
+        let name = ServerName::try_from(name.clone())
+            .map_err(|_| invalid(format!("`Identity::name`: `{name}` is not a DNS name")))?;
+        Self::listen(
+            local,
+            advertised,
+            Settings::of(identity)?,
+            Names::OfBoth(name),
+        )
+    }
+
+    /// Like [`bind`](Self::bind), but admits every caller that has a certificate of the authority. Use it if the authority signs only for
+    /// the members of this cluster, and their certificates have no name in common.
+    ///
+    /// The certificate of a called member must contain [`Identity::name`], or the host of its address if there is no name.
+    ///
     /// # Errors
     /// If the address is in use, or a certificate or the key is invalid.
-    pub fn bind(
+    pub fn bind_admitting_all(
         local: SocketAddr,
         advertised: Option<String>,
         identity: &Identity,
@@ -200,7 +230,7 @@ mod tests {
 
     /// Each program of a company could join a cluster whose certificates came from the company's issuer.
     #[tokio::test]
-    async fn only_a_member_with_files_checks_the_name_of_a_caller() {
+    async fn a_member_checks_the_name_of_a_caller_unless_it_admits_all() {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
@@ -235,10 +265,21 @@ mod tests {
 
         let local = SocketAddr::from(([127, 0, 0, 1], 0));
         let checking = Tls::bind_renewed(local, None, Renewal::begin(&files).unwrap()).unwrap();
-        let trusting = Tls::bind(local, None, &member).unwrap();
+        let bound = Tls::bind(local, None, &member).unwrap();
+        let trusting = Tls::bind_admitting_all(local, None, &member).unwrap();
+        for name in [None, Some("no name".to_owned())] {
+            let identity = Identity {
+                name,
+                ..member.clone()
+            };
+            let error = Tls::bind(local, None, &identity).unwrap_err();
+            assert_eq!(error.kind(), io::ErrorKind::InvalidInput);
+        }
         for (called, caller, is_admitted) in [
             (&checking, &member, true),
             (&checking, &stranger, false),
+            (&bound, &member, true),
+            (&bound, &stranger, false),
             (&trusting, &stranger, true),
         ] {
             let (caller, address) = (Tls::bind(local, None, caller).unwrap(), called.address());

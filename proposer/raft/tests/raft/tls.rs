@@ -38,7 +38,7 @@ impl Authority {
             name: None,
         };
         let local = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        Tls::bind(local, None, &identity).unwrap()
+        Tls::bind_admitting_all(local, None, &identity).unwrap()
     }
 }
 
@@ -83,7 +83,8 @@ fn files_may_begin_with_a_byte_order_mark() {
         authority: (marked(&other.certificate) + &marked(&authority.certificate)).into(),
         name: None,
     };
-    let tls = Tls::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), None, &identity).unwrap();
+    let tls = Tls::bind_admitting_all(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), None, &identity)
+        .unwrap();
     let cluster = in_memory(0, RaftOptions::default());
     let first = start(&cluster, ONE, &authority);
     let second = cluster.restart_with(TWO, |member| member.transport(tls).join());

@@ -1,4 +1,4 @@
-//! Saves the state of a store as plain text.
+//! Saves the state of a store as plain text. An encrypted store does that only if the caller says so.
 
 use std::io::{self, Write};
 
@@ -11,14 +11,19 @@ use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::store::Store;
 
+const ENCRYPTED: &str = "nothing was saved, because the log is encrypted, and `save` writes plain text; call `Store::backup` for an \
+    encrypted copy, or `Store::save_plain` for a plain one";
+
 /// # Saving
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
-    /// Writes the committed state **as plain text**, even if the log is encrypted, and returns its position. Commits continue meanwhile.
+    /// Writes the committed state as plain text, and returns its position. Commits continue meanwhile.
     ///
     /// Use it to feed a read replica. For a backup, prefer [`Store::backup`], which saves the newest state of a cluster, and encrypts it if
     /// the log is encrypted.
     ///
     /// # Errors
+    /// [`io::ErrorKind::PermissionDenied`] if the log is encrypted; nothing is written then. [`Store::save_plain`] saves such a store.
+    ///
     /// If writing to `out` fails, or this program could not read an object back. Only objects of an earlier release can cause that.
     /// Also if this member [has no state](crate::Snapshot::has_state); nothing is written then.
     pub fn save(&self, out: impl Write) -> io::Result<LogPosition> {
@@ -30,6 +35,30 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// # Errors
     /// Like [`Store::save`].
     pub fn save_with(
+        &self,
+        out: impl Write,
+        tell: impl FnMut(Progress),
+    ) -> io::Result<LogPosition> {
+        self.check_process().map_err(io::Error::other)?;
+        if self.proposer().key().is_some() {
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, ENCRYPTED));
+        }
+        self.save_plain_with(out, tell)
+    }
+
+    /// Like [`Store::save`], but writes plain text even if the log is encrypted.
+    ///
+    /// # Errors
+    /// Like [`Store::save`] on a plain log.
+    pub fn save_plain(&self, out: impl Write) -> io::Result<LogPosition> {
+        self.save_plain_with(out, |_| {})
+    }
+
+    /// Like [`Store::save_plain`], and reports its progress to `tell`.
+    ///
+    /// # Errors
+    /// Like [`Store::save`] on a plain log.
+    pub fn save_plain_with(
         &self,
         mut out: impl Write,
         mut tell: impl FnMut(Progress),

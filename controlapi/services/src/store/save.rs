@@ -24,7 +24,7 @@ pub(super) fn save(store: Store<Orchestration>) -> Response<Messages<SaveRespons
             sender: &sender,
             progress: &progress,
         };
-        let saved = store.save_with(parts, |now| progress.set(Some(now)));
+        let saved = store.save_plain_with(parts, |now| progress.set(Some(now)));
         let last = match saved {
             Ok(position) => Ok(SaveResponse {
                 version: position.version.get(),

@@ -45,7 +45,7 @@ impl History {
                 if step == restored {
                     let (other, mut saved) = (Store::new(Loopback::new()).unwrap(), Vec::new());
                     fill(&other);
-                    other.save(&mut saved).unwrap();
+                    other.save_plain(&mut saved).unwrap();
                     store.restore(&*saved).unwrap();
                 } else {
                     add(&store, step as u64 % 5, &"w".repeat(1 + random.below(300)));

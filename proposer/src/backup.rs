@@ -10,7 +10,8 @@ use std::path::Path;
 #[cfg(unix)]
 pub use crate::disk::{
     backup_files::{save_as, save_in},
-    durable::replace_file,
+    backup_rotation::{BEGIN_BYTES, PositionOf},
+    durable::{create_file, replace_file},
 };
 use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
 use crate::encryption::key::Key;
@@ -88,6 +89,25 @@ pub fn read<T>(
         RestoreError::Io(error) => error.downcast().unwrap_or_else(RestoreError::Io),
         error => error,
     })
+}
+
+/// Gives the beginning of the state in a backup to `load`. `begin` may be the backup's first `BEGIN_BYTES`.
+///
+/// # Errors
+/// If `load` fails, the key is missing or wrong, or the beginning is damaged.
+pub fn peek<T>(
+    mut begin: &[u8],
+    key: Option<&Key>,
+    load: impl FnOnce(&mut dyn Read) -> Result<T, RestoreError>,
+) -> Result<T, RestoreError> {
+    if !begin.starts_with(&STAMP.magic) {
+        return load(&mut begin);
+    }
+    let source = Source {
+        from: &mut begin,
+        offset: 0,
+    };
+    load(&mut Unsealing::begin(source, key)?)
 }
 
 /// Says what a file with this beginning is, and what to do with it, if users take such files for backups.

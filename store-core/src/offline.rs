@@ -17,6 +17,7 @@ use crate::engine::Table;
 use crate::object::key::KeyBuf;
 use crate::object::query::Query;
 use crate::object::{self, Object, fnv, purpose, with_buffer};
+pub use crate::saved::backup_position;
 pub use crate::saved::inspection::{DroppedFields, FindDropped, Inspection, Recode};
 use crate::saved::unchecked::Unchecked;
 use crate::schema::changes::Changes;
@@ -67,6 +68,12 @@ pub fn build<S: Schema>(
 /// If `out` fails, or an object could not be read back.
 pub fn save<S: Schema>(state: &Snapshot<S>, out: &mut dyn io::Write) -> io::Result<LogPosition> {
     crate::saved::save(state, &Unchecked::default(), out, &mut |_| {})
+}
+
+/// Returns the key of a store's log.
+#[must_use]
+pub fn log_key<S: Schema>(store: &crate::Store<S>) -> Option<proposer::Key> {
+    proposer::Proposer::key(store.proposer())
 }
 
 /// Verifies the checksums of a saved state.

@@ -8,37 +8,52 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use crate::disk::durable::{create_dir, is_part, write_and_name};
+use crate::disk::backup_rotation::{PositionOf, read_begin, rotate};
+use crate::disk::durable::{create_dir, is_part, write_and_name, write_and_place};
 use crate::disk::files::remove_if_found;
-use crate::disk::state_dir::await_lock;
 use crate::{Epoch, Version};
 
 /// The stamp of a plain backup, and that of an encrypted one, begin with this.
 const MAGIC: &[u8] = b"STATE";
 const EXTENSION: &str = ".backup";
 
-/// Writes a backup to a file, which it replaces once the backup is complete and durable.
+/// Writes a backup, and gives it the path once it is complete and durable. `write` returns the position of the backup.
+///
+/// A former backup that may have something which the new one lacks stays under another name, which the result contains.
 ///
 /// # Errors
-/// If `write` or the disk fails, or `path` exists and is not a regular file.
+/// If `write` or the disk fails, or `path` exists and is not a regular file. [`io::ErrorKind::AlreadyExists`] if the former file is better,
+/// or is no backup.
 pub fn save_as<T>(
     path: &Path,
-    write: impl FnOnce(&mut dyn Write) -> io::Result<T>,
-) -> io::Result<T> {
-    let what = match path.symlink_metadata() {
-        Ok(found) if found.is_symlink() => "it is a symbolic link; name the file itself",
-        Ok(found) if !found.is_file() => "it is not a regular file",
-        _ => {
-            remove_abandoned(&path.with_file_name("."));
-            let named = write_and_name(path, |out| Ok((path.to_owned(), write(out)?)));
-            return named.map(|(_, written)| written);
-        }
-    };
-    Err(io::Error::new(io::ErrorKind::InvalidInput, what))
+    position_of: PositionOf<'_>,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<(Epoch, Version, T)>,
+) -> io::Result<(Option<PathBuf>, T)> {
+    // A wrong path fails before the work.
+    read_begin(path)?;
+    remove_abandoned(&path.with_file_name("."));
+    let mut kept = None;
+    let (_, (_, _, written)) = write_and_place(
+        path,
+        |out| Ok((path.to_owned(), write(out)?)),
+        |part, path, (epoch, version, _)| {
+            kept = rotate(part, path, (*epoch, *version), position_of)?;
+            Ok(())
+        },
+    )?;
+    if let Some(kept) = &kept {
+        tracing::warn!(
+            "the former {} is kept as {}, because it is not known to be an earlier backup of the same history; delete it once you no \
+             longer need it",
+            path.display(),
+            kept.display()
+        );
+    }
+    Ok((kept, written))
 }
 
 /// Writes a backup to a new file in a directory, and returns its path. `write` returns the position of the backup. Then removes that epoch's
-/// backups with the lowest versions, until `keep` are left.
+/// other backups, except the `keep` with the greatest versions.
 ///
 /// # Errors
 /// If `write` or the disk fails.
@@ -83,35 +98,26 @@ fn version_in(name: &str, epoch: Epoch) -> Option<u64> {
     (shape == "00000000T000000.000Z").then(|| version.parse().ok())?
 }
 
-/// Keeps `new`, and the other backups with the greatest versions. So neither a wrong clock nor a stale member displaces a later state.
+/// Keeps `new`, and the `keep` backups with the greatest versions. So neither a wrong clock nor a stale member displaces a later state.
 ///
-/// Overlapping runs take turns, because each would otherwise keep its own file and remove that of the other. If the directory cannot be
-/// locked, a stale `new` stays in addition to the `keep` latest backups.
+/// Overlapping runs need no lock, because none of them removes a file unless it has seen `keep` later ones.
 fn prune(dir: &Path, epoch: Epoch, new: &Path, keep: NonZeroUsize) -> io::Result<()> {
-    let turn = File::open(dir)?;
-    let is_locked = await_lock(dir, &turn, File::try_lock).is_ok();
-    let mut others = Vec::new();
+    let mut backups = Vec::new();
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let version = entry
             .file_name()
             .to_str()
             .and_then(|it| version_in(it, epoch));
-        if version.is_some() && entry.path() != new && entry.file_type()?.is_file() {
-            others.push((version, entry.path()));
+        if version.is_some() && entry.file_type()?.is_file() {
+            backups.push((version, entry.path()));
         }
     }
-    others.sort();
-    let saved = new
-        .file_name()
-        .and_then(|it| version_in(it.to_str()?, epoch));
-    let is_later = |(version, path): &&(_, PathBuf)| (*version, path.as_path()) > (saved, new);
-    let is_stale = others.iter().filter(is_later).count() >= keep.get();
-    // With room for one file, a stale backup must not replace the latest state. An overlapping run may have removed `new` already.
-    let takes_a_place = new.exists() && (!is_stale || is_locked && keep.get() > 1);
-    let kept = keep.get() - usize::from(takes_a_place);
-    for (_, path) in others.iter().rev().skip(kept) {
-        remove_if_found(path)?;
+    backups.sort();
+    for (_, path) in backups.iter().rev().skip(keep.get()) {
+        if path != new {
+            remove_if_found(path)?;
+        }
     }
     Ok(())
 }
@@ -171,8 +177,9 @@ mod tests {
         }
     }
 
+    /// The stale backup took the place of version 3.
     #[test]
-    fn without_the_lock_a_stale_backup_displaces_no_other() {
+    fn a_stale_backup_displaces_no_later_one() {
         let (dir, epoch) = (tempfile::tempdir().unwrap(), Epoch::new(1));
         let paths = [1, 2, 3, 4].map(|version| {
             let name = name(epoch, SystemTime::UNIX_EPOCH, Version::new(version));
@@ -180,8 +187,6 @@ mod tests {
             fs::write(&path, "").unwrap();
             path
         });
-        let other = File::open(&dir).unwrap();
-        other.lock().unwrap();
         prune(dir.path(), epoch, &paths[0], NonZeroUsize::new(2).unwrap()).unwrap();
         assert_eq!(paths.map(|path| path.exists()), [true, false, true, true]);
     }

@@ -51,7 +51,7 @@ pub fn write_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let part = path.with_extension(PART);
     remove_if_found(&part)?;
     let write = |out: &mut dyn Write| Ok((path.to_owned(), out.write_all(content)?));
-    replace(create_new(&part)?, &part, write).map(drop)
+    replace(create_new(&part)?, &part, write, rename).map(drop)
 }
 
 /// Replaces a file in a directory that others use, too, with what `write` writes. Its temporary name is one that no file has.
@@ -70,11 +70,50 @@ pub fn replace_file<T>(
     named.map(|(_, written)| written)
 }
 
+/// Creates a file with what `write` writes. It gets its name once it is complete and durable.
+///
+/// # Errors
+/// If `write` or the disk fails. [`io::ErrorKind::AlreadyExists`] if `path` exists.
+pub fn create_file<T>(
+    path: &Path,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<T>,
+) -> io::Result<T> {
+    expect_free(path)?;
+    let write = |out: &mut dyn Write| Ok((path.to_owned(), write(out)?));
+    let named = write_and_place(path, write, |part, path, _| link_new(part, path));
+    named.map(|(_, written)| written)
+}
+
+/// Gives a file a second name, which must be free. On a file system without hard links, the file loses its first name.
+pub(crate) fn link_new(file: &Path, name: &Path) -> io::Result<()> {
+    fs::hard_link(file, name).or_else(|_| {
+        expect_free(name)?;
+        fs::rename(file, name)
+    })
+}
+
+fn expect_free(path: &Path) -> io::Result<()> {
+    if path.symlink_metadata().is_ok() {
+        let what = "it exists already; choose a new name";
+        return Err(io::Error::new(io::ErrorKind::AlreadyExists, what));
+    }
+    Ok(())
+}
+
 /// Writes a file under a new name that begins with `draft`, and then gives it the path that `write` returns. The file is locked meanwhile,
 /// so that others can tell whether its writer still runs.
 pub(crate) fn write_and_name<T>(
     draft: &Path,
     write: impl FnOnce(&mut dyn Write) -> io::Result<(PathBuf, T)>,
+) -> io::Result<(PathBuf, T)> {
+    write_and_place(draft, write, rename)
+}
+
+/// Like [`write_and_name`], but `place` gives the complete file its path. It gets the temporary name, the path, and what `write` returns.
+pub(crate) fn write_and_place<T>(
+    draft: &Path,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<(PathBuf, T)>,
+    place: impl FnOnce(&Path, &Path, &T) -> io::Result<()>,
 ) -> io::Result<(PathBuf, T)> {
     static FILES: AtomicU64 = AtomicU64::new(0);
     loop {
@@ -88,7 +127,7 @@ pub(crate) fn write_and_name<T>(
         // On a file system without locks, nobody removes the file either. Before the lock, another process may have removed it.
         let _ = file.lock();
         if part.exists() {
-            return replace(file, &part, write);
+            return replace(file, &part, write, place);
         }
     }
 }
@@ -114,18 +153,26 @@ fn create_new(path: &Path) -> io::Result<File> {
         .open(path)
 }
 
+fn rename<T>(part: &Path, path: &Path, _: &T) -> io::Result<()> {
+    fs::rename(part, path)
+}
+
 fn replace<T>(
     mut file: File,
     part: &Path,
     write: impl FnOnce(&mut dyn Write) -> io::Result<(PathBuf, T)>,
+    place: impl FnOnce(&Path, &Path, &T) -> io::Result<()>,
 ) -> io::Result<(PathBuf, T)> {
     let written = write(&mut file).and_then(|(path, written)| {
         flush_file(&file)?;
-        fs::rename(part, &path)?;
+        place(part, &path, &written)?;
+        // After a link, the flush also makes the removal of the temporary name durable.
+        let _ = fs::remove_file(part);
         flush_dir(&path.with_file_name("."))?;
         Ok((path, written))
     });
-    // Fails if it was renamed.
-    let _ = fs::remove_file(part);
+    if written.is_err() {
+        let _ = fs::remove_file(part);
+    }
     written
 }

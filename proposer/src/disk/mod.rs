@@ -5,6 +5,7 @@
 //! It needs Unix: the logs rely on flushes of directories, the identity of files, and permissions for the owner alone.
 
 pub(crate) mod backup_files;
+pub(crate) mod backup_rotation;
 pub(crate) mod budget;
 pub(crate) mod compaction_limit;
 pub(crate) mod convert;
@@ -32,4 +33,5 @@ pub(crate) mod state_dir;
 pub(crate) mod stored_file;
 pub(crate) mod survey;
 pub(crate) mod torn;
+mod user_key;
 pub(crate) mod vault;

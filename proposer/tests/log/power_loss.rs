@@ -7,7 +7,8 @@ use proposer::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
 use proposer::testing::power_loss::{Run, simulate};
 use proposer::testing::{Blob, End, Random, Recorder, for_each_seed};
 use proposer::{
-    Epoch, Journal, JournalOptions, Key, Proposer as _, Replica as _, StartError, Term, backup,
+    Epoch, Journal, JournalOptions, Key, Proposer as _, Replica as _, StartError, Term, Version,
+    backup,
 };
 use proposer_testing::is_linux_or_skip;
 
@@ -337,5 +338,32 @@ fn an_interrupted_decryption_leaves_no_plain_text() {
     };
     if is_linux_or_skip() {
         for_each_seed(REPLAY, 2, |seed| simulate(seed, 20, program));
+    }
+}
+
+/// Each backup is of another epoch, so it moves its predecessor aside.
+#[test]
+fn no_backup_of_another_epoch_is_lost() {
+    let content = |epoch: u8| [&b"STATEHSE"[..], &[epoch; 600]].concat();
+    let position = |epoch: u8| (Epoch::new(epoch.into()), Version::new(1));
+    let program = |run: &mut Run<u8>| {
+        let (file, saved) = (run.dir.join("backup"), *run.promised());
+        let entries = fs::read_dir(&run.dir).unwrap().map(|it| it.unwrap().path());
+        let named = entries.filter(|path| path.extension().is_none_or(|end| end != "part"));
+        let found: Vec<_> = named.map(|path| fs::read(path).unwrap()).collect();
+        assert!((1..=saved).all(|epoch| found.contains(&content(epoch))));
+        let newest = fs::read(&file).unwrap_or_default();
+        assert!(saved == 0 || (saved..saved + 3).any(|epoch| newest == content(epoch)));
+        for epoch in (saved + 1..).take([24, 1, 0][run.crashes]) {
+            backup::save_as(&file, &|begin| Some(position(begin[8])), |out| {
+                out.write_all(&content(epoch))?;
+                Ok((position(epoch).0, position(epoch).1, ()))
+            })
+            .unwrap();
+            run.promise(|saved| *saved = epoch);
+        }
+    };
+    if is_linux_or_skip() {
+        for_each_seed(REPLAY, 1, |seed| simulate(seed, 100, program));
     }
 }

@@ -7,6 +7,7 @@
 //! | both | `message` | the request and the answers |
 //! | the service | `socket` | listens, and gives each connection a thread |
 //! | the service | `service`, `restorer` | calls the store or the member |
+//! | both | `former_backup` | finds the position of the file that a backup would replace |
 //! | both | `init` | asks a waiting member to found its cluster |
 //! | both | `status` | what `status` reports, and its text |
 
@@ -18,6 +19,7 @@ pub(crate) mod client;
 mod restorer;
 
 mod command;
+mod former_backup;
 #[cfg(feature = "raft")]
 pub(crate) mod init;
 mod restore_command;

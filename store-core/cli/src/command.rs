@@ -11,7 +11,10 @@ use crate::fields::ON_LOAD;
 use crate::progress::Progress;
 use crate::source::Files;
 use crate::tables::Table;
-use crate::{Result, check, export, import, input};
+use crate::{Result, check, export, global_flags, import, input};
+
+/// The ID of the flag `--output`. It must differ from those of the program's global flags.
+const OUTPUT: &str = "export_file";
 
 /// Check, export and import the data of a store
 #[derive(Clone, Debug, Parser)]
@@ -33,9 +36,13 @@ pub enum DataCommand {
     ///
     /// Each line has one object, in key order. The first and the last line show `import` that the export is complete. Changes nothing.
     #[non_exhaustive]
+    #[command(defer(|export| global_flags::avoid(export, &[(OUTPUT, "output")])))]
     Export {
         /// A backup, or the directory of a stopped journal or member. `-` reads a backup from standard input
         source: PathBuf,
+        /// Write the export to this new file, which only its owner can read. Default: standard output
+        #[arg(id = OUTPUT, long = "output", value_name = "FILE")]
+        output: Option<PathBuf>,
         /// Print only the objects of this table. `import` refuses such an export
         #[arg(long, value_name = "NAME")]
         table: Option<String>,
@@ -81,7 +88,10 @@ impl DataCommand {
 }
 
 pub(crate) fn run_and_exit<S: Schema>(command: &DataCommand, key: Option<&Key>) -> ! {
-    let progress = Progress::new(io::stderr().is_terminal(), io::stdout().is_terminal());
+    let has_file =
+        matches!(command, DataCommand::Export { output: Some(file), .. } if !input::is_stdin(file));
+    let shares_terminal = io::stdout().is_terminal() && !has_file;
+    let progress = Progress::new(io::stderr().is_terminal(), shares_terminal);
     let (DataCommand::Check { source, .. }
     | DataCommand::Export { source, .. }
     | DataCommand::Import { file: source, .. }) = command;
@@ -110,14 +120,23 @@ pub(crate) fn run<S: Schema>(
     let key = given.as_ref().or(key);
     match command {
         DataCommand::Check { .. } => check::run(&Files::open(source, key)?, &tables, out, progress),
-        DataCommand::Export { table, at, .. } => {
+        DataCommand::Export {
+            table, at, output, ..
+        } => {
             let only = table
                 .as_deref()
                 .map(|name| Table::find(&tables, name))
                 .transpose()?;
-            let source =
-                Files::open(source, key)?.read(at.map(Version::new), ON_LOAD, &progress)?;
-            export::run(&source, &tables, only, out, &progress)
+            let write = |out: &mut dyn Write| {
+                let files = Files::open(source, key)?;
+                let source = files.read(at.map(Version::new), ON_LOAD, &progress)?;
+                drop(files);
+                export::run(&source, &tables, only, out, &progress)
+            };
+            match output.as_deref().filter(|file| !input::is_stdin(file)) {
+                Some(file) => export::to_file(file, &write),
+                None => write(out),
+            }
         }
         DataCommand::Import {
             backup,

@@ -1,8 +1,10 @@
 //! The command `export`.
 
 use std::io::{self, Write};
+use std::path::Path;
 use std::slice;
 
+use proposer::backup::create_file;
 use store_core::{Schema, offline};
 
 use crate::Result;
@@ -10,6 +12,14 @@ use crate::format::{End, Header, LISTED_MAX, Listed, list_dropped};
 use crate::progress::Progress;
 use crate::source::Source;
 use crate::tables::Table;
+
+/// Creates a file that only its owner can read, with what `export` writes. It replaces no file, because that may be the source.
+pub(crate) fn to_file(path: &Path, export: &dyn Fn(&mut dyn Write) -> Result) -> Result {
+    let written = create_file(path, |out| {
+        export(out).map_err(|error| io::Error::other(error.to_string()))
+    });
+    Ok(written.map_err(|error| format!("{} is not written: {error}", path.display()))?)
+}
 
 pub(crate) fn run<S: Schema>(
     Source {

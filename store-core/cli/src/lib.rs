@@ -1,3 +1,4 @@
+//! [backups]: crate#in-the-repository
 //! [Operating a service]: crate#in-the-repository
 //! [repair after a failover]: crate#in-the-repository
 //! [choosing a quota]: store_core::guides::memory#choosing-a-quota
@@ -26,6 +27,7 @@ mod command;
 
 mod check;
 mod export;
+mod global_flags;
 mod import;
 
 mod creation;

@@ -22,7 +22,9 @@ use std::io::{self, BufRead as _, Read, Write};
 use std::{iter, thread};
 
 use proposer::ahead::Ahead;
-use proposer::{DecodeError, Epoch, Incarnation, LogPosition, RestoreError, Stamp, Term, Version};
+use proposer::{
+    DecodeError, Epoch, Incarnation, Key, LogPosition, RestoreError, Stamp, Term, Version,
+};
 
 use crate::object::error::RuleError;
 use crate::saved::loaded::{BadRecord, Keep, Loaded, decode_frame};
@@ -267,6 +269,15 @@ pub(crate) fn load<S: Schema>(
         objects_total: Some(objects),
     });
     Ok((position, tables))
+}
+
+/// Returns the position of the backup that begins with these bytes. Returns `None` if it is damaged, has another key, or is too new.
+#[must_use]
+pub fn backup_position(begin: &[u8], key: Option<&Key>) -> Option<(Epoch, Version)> {
+    let header = proposer::backup::peek(begin, key, |from| {
+        read_header(&mut CountingReader { from, offset: 0 })
+    });
+    header.ok().map(|at| (at.epoch, at.version))
 }
 
 /// Verifies the checksums of a saved state, and decodes nothing.

@@ -74,26 +74,43 @@ impl<S: Schema> Backup<S> {
 
     /// Begins to write the backup to a file that only its owner can read.
     ///
-    /// An existing file is replaced once the new one is complete and on disk. Until then, the new one has a name that ends with `.part`.
-    /// If its process is killed, the next backup into that directory removes it. A symbolic link or a device at `path` is refused.
+    /// The backup gets its path once it is complete and on disk. Until then, it has a name that ends with `.part`. If its process is
+    /// killed, the next backup into that directory removes it. The backup never replaces a better file:
+    ///
+    /// | the file at `path` is | result |
+    /// |---|---|
+    /// | empty, or a backup of the same epoch with no greater version | it is replaced |
+    /// | a backup of another epoch, as after a restore | it is kept as `PATH.EPOCH` |
+    /// | a backup whose position cannot be read, as after a change of the key | it is kept as `PATH.kept` |
+    /// | a later backup of the same epoch, or one with data while this store has never had a transaction | the backup fails |
+    /// | no backup, a symbolic link or a device | the backup fails |
+    ///
+    /// A kept file gets a further number if its name is taken. A warning in the log names it, and no backup removes it.
     ///
     /// This method exists only on Unix, because it relies on the mode of the file and on a flush of its directory. On Windows, open a file
     /// yourself, and pass it to [`Backup::to_writer`].
     #[cfg(unix)]
     pub fn to_file(self, path: impl AsRef<std::path::Path>) -> PendingBackup<BackupReport> {
         let path = path.as_ref().to_owned();
-        self.begin(move |state, key| {
-            let written = backup::save_as(&path, |out| write(state, key, out));
-            written.map_err(|source| BackupError::File { path, source })
+        self.begin(move |state, keys| {
+            let position_of = |begin: &[u8]| {
+                let with = |key| crate::saved::backup_position(begin, key);
+                with(keys.for_writing()).or_else(|| with(keys.of_log.as_ref()))
+            };
+            let saved = backup::save_as(&path, &position_of, |out| {
+                Ok((state.epoch(), state.version(), write(state, keys, out)?))
+            });
+            let (_, report) = saved.map_err(|source| BackupError::File { path, source })?;
+            Ok(report)
         })
     }
 
     /// Begins to write the backup to a new file in a directory, which it creates if necessary. The result has the file's path. Prefer this
     /// to [`Backup::to_file`] for a schedule.
     ///
-    /// The file is called `EPOCH-TIME-vVERSION.backup`, with the time in UTC. Once it is complete, the backups of its epoch with the lowest
-    /// versions are removed, until `keep` are left. The new one and the one with the greatest version always stay. Backups of other epochs
-    /// stay, too, so a store that was restored, or that began empty by mistake, displaces no earlier backup.
+    /// The file is called `EPOCH-TIME-vVERSION.backup`, with the time in UTC. Once it is complete, the `keep` backups of its epoch with
+    /// the greatest versions stay, and the others are removed. A stale new backup stays in addition, until the next one. Backups of other
+    /// epochs stay, too, so a store that was restored, or that began empty by mistake, displaces no earlier backup.
     ///
     /// Like `to_file`, this method exists only on Unix.
     #[cfg(unix)]
@@ -103,9 +120,9 @@ impl<S: Schema> Backup<S> {
         keep: std::num::NonZeroUsize,
     ) -> PendingBackup<(PathBuf, BackupReport)> {
         let path = dir.as_ref().to_owned();
-        self.begin(move |state, key| {
+        self.begin(move |state, keys| {
             let saved = backup::save_in(&path, keep, |out| {
-                Ok((state.epoch(), state.version(), write(state, key, out)?))
+                Ok((state.epoch(), state.version(), write(state, keys, out)?))
             });
             saved.map_err(|source| BackupError::File { path, source })
         })
@@ -118,15 +135,15 @@ impl<S: Schema> Backup<S> {
         self,
         mut out: W,
     ) -> PendingBackup<(W, BackupReport)> {
-        self.begin(move |state, key| {
-            let report = write(state, key, &mut out).map_err(BackupError::Io)?;
+        self.begin(move |state, keys| {
+            let report = write(state, keys, &mut out).map_err(BackupError::Io)?;
             Ok((out, report))
         })
     }
 
     fn begin<T: Send + 'static>(
         self,
-        write: impl FnOnce(&Snapshot<S>, Option<&Key>) -> Result<T, BackupError> + Send + 'static,
+        write: impl FnOnce(&Snapshot<S>, &Keys) -> Result<T, BackupError> + Send + 'static,
     ) -> PendingBackup<T> {
         let outcome = Arc::new(Outcome {
             result: Mutex::new(None),
@@ -145,10 +162,13 @@ impl<S: Schema> Backup<S> {
             if !state.has_state() {
                 return Err(BackupError::NoState);
             }
-            let key = self.key.or_else(|| self.store.proposer().key());
+            let keys = Keys {
+                chosen: self.key,
+                of_log: self.store.proposer().key(),
+            };
             // A slow stream must not keep the store open.
             drop(self.store);
-            write(&state, key.as_ref())
+            write(&state, &keys)
         };
         let of_thread = Arc::clone(&outcome);
         let thread = proposer::threads::builder("backup");
@@ -179,7 +199,7 @@ pub enum BackupError {
     /// The member [has no state](Snapshot::has_state). An existing file is unchanged.
     #[error("no backup was saved: {NO_STATE}")]
     NoState,
-    /// The file could not be written.
+    /// The file could not be written. If a [better file](Backup::to_file) has its path, `source` is of the kind `AlreadyExists`.
     #[error("cannot write the backup {}: {source}", path.display())]
     File {
         /// The file.
@@ -245,11 +265,24 @@ impl<T> fmt::Debug for PendingBackup<T> {
     }
 }
 
+/// The keys that a backup knows. An earlier backup may have either.
+struct Keys {
+    chosen: Option<Key>,
+    of_log: Option<Key>,
+}
+
+impl Keys {
+    fn for_writing(&self) -> Option<&Key> {
+        self.chosen.as_ref().or(self.of_log.as_ref())
+    }
+}
+
 fn write<S: Schema>(
     state: &Snapshot<S>,
-    key: Option<&Key>,
+    keys: &Keys,
     out: &mut dyn Write,
 ) -> io::Result<BackupReport> {
+    let key = keys.for_writing();
     backup::write(out, key, |out| {
         save(state, &Unchecked::default(), out, &mut |_| {})
     })?;

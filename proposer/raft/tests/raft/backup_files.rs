@@ -105,7 +105,8 @@ fn the_backup_of_a_journal_has_its_current_key() {
             "{error}"
         );
     }
-    assert_eq!(fs::read_dir(&dir).unwrap().count(), 2);
+    // The log, the backup, and the backup with the former key.
+    assert_eq!(fs::read_dir(&dir).unwrap().count(), 3);
 }
 
 /// A restore accepted any bytes after the end, such as a second backup.

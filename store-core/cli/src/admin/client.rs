@@ -11,7 +11,7 @@ use crate::Result;
 use crate::admin::message::{self, Answer, Request};
 use crate::admin::status::Status;
 
-/// A service that runs answers `status` at once. The other commands take as long as the state is large.
+/// A service that runs answers `status`, and tells the position of a backup, at once. The other commands take as long as the state is large.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connects, and sends a request. Returns the stream of its answers.
@@ -39,7 +39,8 @@ pub(crate) fn status(socket: &Path) -> Result<Option<Box<Status>>> {
 }
 
 fn begin(stream: UnixStream, request: &Request) -> Result<BufReader<UnixStream>> {
-    stream.set_read_timeout((*request == Request::Status).then_some(STATUS_TIMEOUT))?;
+    let is_quick = matches!(request, Request::Status | Request::PositionOf);
+    stream.set_read_timeout(is_quick.then_some(STATUS_TIMEOUT))?;
     // A service that refuses the connection has said why, which the next read shows.
     let _ = message::send(&stream, request);
     Ok(BufReader::new(stream))

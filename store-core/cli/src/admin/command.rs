@@ -6,16 +6,17 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use clap::builder::{ArgPredicate, OsStringValueParser, TypedValueParser as _};
-use clap::{Arg, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use proposer::backup::{save_as, save_in};
 use proposer::{Epoch, Version};
 
 use crate::admin::client::{self, unanswered};
+use crate::admin::former_backup;
 use crate::admin::message::{self, Answer, NEW_MEMBER_WAIT_SECONDS, Request};
 use crate::terminal::{exit_with, printable};
-use crate::{Result, input};
+use crate::{Result, global_flags, input};
 
-const NO_POSITION: &str = "the service runs an earlier release, which does not tell the epoch of a backup; restart it, or name a file";
+const NO_POSITION: &str = "the service runs an earlier release, which does not tell the epoch of a backup; restart it, or write the backup to `-`";
 
 /// The IDs of the flags `--keep` and `--dir`. They must differ from those of the program's global flags.
 const KEEP: &str = "backups_to_keep";
@@ -37,10 +38,13 @@ pub enum AdminCommand {
     /// Save a backup of the running service
     ///
     /// The backup contains everything that was committed before, and is encrypted if the log is. Commits continue meanwhile.
+    ///
+    /// It replaces only an earlier backup of the same epoch. One of another epoch is kept as FILE.EPOCH, and one that cannot be read as
+    /// FILE.kept. The command fails if FILE is a later backup, or no backup.
     #[non_exhaustive]
-    #[command(defer(avoid_global_flags))]
+    #[command(defer(|backup| global_flags::avoid(backup, &[(DIR, "dir"), (KEEP, "keep")])))]
     Backup {
-        /// The file to write, or `-` for standard output. An existing file is replaced once the new one is complete. With `--keep`, a directory
+        /// The file to write, or `-` for standard output. It appears once it is complete. With `--keep`, a directory
         // It is empty if `--dir=DIR` names the directory.
         #[arg(required = false, required_unless_present = DIR, default_value_if(DIR, ArgPredicate::IsPresent, ""))]
         #[arg(value_parser = OsStringValueParser::new().map(PathBuf::from))]
@@ -142,16 +146,21 @@ impl AdminCommand {
                 String::new()
             }
             Some((file, None)) => {
-                let saved = save_as(file, |file| self.receive(&mut from, file));
+                let position_of = |begin: &[u8]| former_backup::position(socket.as_ref(), begin);
+                let saved = save_as(file, &position_of, |file| {
+                    self.receive_backup(&mut from, file)
+                });
                 let failed = |error| format!("{} is not written: {error}", file.display());
-                saved.map_err(failed)?.text
+                match saved.map_err(failed)? {
+                    (Some(kept), text) => {
+                        let kept = printable(&kept.display().to_string());
+                        format!("{text}kept the former file as {kept}\n")
+                    }
+                    (None, text) => text,
+                }
             }
             Some((dir, Some(keep))) => {
-                let saved = save_in(dir, keep, |file| {
-                    let Received { position, text } = self.receive(&mut from, file)?;
-                    let (epoch, version) = position.ok_or_else(|| io::Error::other(NO_POSITION))?;
-                    Ok((epoch, version, text))
-                });
+                let saved = save_in(dir, keep, |file| self.receive_backup(&mut from, file));
                 let (path, text) = saved.map_err(|error| format!("{}: {error}", dir.display()))?;
                 format!("{text}file {}\n", printable(&path.display().to_string()))
             }
@@ -180,11 +189,9 @@ impl AdminCommand {
         let wait_seconds = Some(NEW_MEMBER_WAIT_SECONDS);
         let request = match self.clone() {
             Self::Status { .. } => Request::Status,
-            Self::Backup {
-                allow_stale, keep, ..
-            } => Request::Backup {
+            Self::Backup { allow_stale, .. } => Request::Backup {
                 allow_stale,
-                with_position: keep.is_some(),
+                with_position: true,
             },
             Self::Member(MemberCommand::Add { id, address }) => Request::Add {
                 id,
@@ -201,6 +208,17 @@ impl AdminCommand {
             Self::HandOver => Request::HandOver,
         };
         client::send(socket, &request)
+    }
+
+    /// Copies a backup to `file`, and returns its position and its report.
+    fn receive_backup(
+        &self,
+        from: &mut BufReader<UnixStream>,
+        file: &mut dyn Write,
+    ) -> io::Result<(Epoch, Version, String)> {
+        let Received { position, text } = self.receive(from, file)?;
+        let (epoch, version) = position.ok_or_else(|| io::Error::other(NO_POSITION))?;
+        Ok((epoch, version, text))
     }
 
     /// Copies the pieces of a backup to `backup`, and returns the other answers.
@@ -235,23 +253,7 @@ impl AdminCommand {
 
 /// The answers to a request, without the pieces of a backup.
 struct Received {
-    /// The position of a backup, if the request has asked for it.
+    /// The position of a backup, unless the service is too old to tell it.
     position: Option<(Epoch, Version)>,
     text: String,
-}
-
-/// Puts `backup-` before the name of `--dir` or `--keep` if the program has a global flag of that name, which must keep its meaning.
-fn avoid_global_flags(mut backup: clap::Command) -> clap::Command {
-    for (id, name) in [(DIR, "dir"), (KEEP, "keep")] {
-        let has_name = |arg: &Arg, name: &str| {
-            let aliases = arg.get_all_aliases().unwrap_or_default();
-            arg.get_id() != id && (arg.get_long() == Some(name) || aliases.contains(&name))
-        };
-        let mut name = name.to_owned();
-        while backup.get_arguments().any(|arg| has_name(arg, &name)) {
-            name.insert_str(0, "backup-");
-        }
-        backup = backup.mut_arg(id, |arg| arg.long(name));
-    }
-    backup
 }

@@ -53,9 +53,11 @@ pub(super) enum Request {
     Init {
         has_backup: bool,
     },
+    /// Asks for the position of a backup. Its beginning follows as for [`Request::Restore`]. Release 0.2.14 refuses this request.
+    PositionOf,
 }
 
-/// The last answer is `Status`, `Done` or `Failed`.
+/// The last answer is `Status`, `Done` or `Failed`, or the `Position` that [`Request::PositionOf`] asks for.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Answer {
@@ -115,6 +117,10 @@ mod tests {
         assert_kept(include_str!("../../tests/fixtures/admin-1-init.jsonl"), 2);
         assert_kept(include_str!("../../tests/fixtures/admin-1-place.jsonl"), 1);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
+        assert_kept(
+            include_str!("../../tests/fixtures/admin-1-position-of.jsonl"),
+            1,
+        );
         assert_kept(
             include_str!("../../tests/fixtures/admin-1-waiting.jsonl"),
             2,

@@ -4,10 +4,11 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::net::UnixStream;
 
 use proposer::{Cluster, RequestError};
-use store_core::offline::dropped_from_first_backup;
+use store_core::offline::{dropped_from_first_backup, log_key};
 use store_core::{BackupError, BackupReport, Schema, Store};
 
 use crate::Result;
+use crate::admin::former_backup;
 use crate::admin::message::{self, Answer, Request};
 use crate::admin::restorer::Restorer;
 use crate::admin::status::{Status, noun};
@@ -65,6 +66,7 @@ impl<S: Schema> Service<S> {
                 let place = place.map_or(String::new(), |it| format!("\n{}", it.line()));
                 Ok(Answer::Done(format!("{report}\nepoch {epoch}{place}")))
             }
+            (Request::PositionOf, _) => former_backup::answer(log_key(&self.store).as_ref(), stream),
             (Request::Restore { is_confirmed, key }, _) => {
                 self.restorer.run(&self.store, place, stream, key.map(Into::into), is_confirmed).map(Answer::Done)
             }
@@ -169,6 +171,7 @@ impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
             }
             Request::Status
             | Request::Backup { .. }
+            | Request::PositionOf
             | Request::Restore { .. }
             | Request::Init { .. } => {
                 unreachable!("the service answers these")

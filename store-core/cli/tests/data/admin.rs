@@ -136,7 +136,7 @@ fn the_socket_is_private_and_replaces_only_a_dead_one() {
 fn a_backup_that_breaks_off_keeps_the_previous_file() {
     let site = Site::new();
     let (socket, file) = (site.path("admin.sock"), site.path("jobs.backup"));
-    fs::write(&file, "previous").unwrap();
+    fs::write(&file, "STATEHSE, previous").unwrap();
     let listener = UnixListener::bind(&socket).unwrap();
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -152,7 +152,7 @@ fn a_backup_that_breaks_off_keeps_the_previous_file() {
             "ended before its answer",
         );
     });
-    assert_eq!(fs::read(file).unwrap(), b"previous");
+    assert_eq!(fs::read(file).unwrap(), b"STATEHSE, previous");
 }
 
 #[test]

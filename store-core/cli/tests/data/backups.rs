@@ -80,7 +80,7 @@ fn no_order_of_backups_loses_the_latest_state_of_an_epoch() {
                 all
             };
             assert!(new.exists() && strangers.iter().all(|it| it.exists()));
-            assert!(of(epoch).len() <= keep.max(2));
+            assert!(of(epoch).len() <= keep + 1);
             for (epoch, version) in latest.iter().enumerate() {
                 let has = |version| {
                     of(epoch)
@@ -221,9 +221,10 @@ fn a_backup_removes_the_partial_files_of_dead_backups_only() {
     thread::scope(|scope| {
         let path = dir.join("slow");
         let slow = scope.spawn(move || {
-            backup::save_as(&path, |_| {
+            backup::save_as(&path, &|_| None, |_| {
                 began.send(()).unwrap();
-                may_end.recv().map_err(std::io::Error::other)
+                may_end.recv().map_err(std::io::Error::other)?;
+                Ok((Epoch::ZERO, Version::ZERO, ()))
             })
         });
         has_begun.recv().unwrap();

@@ -218,8 +218,7 @@ fn the_commands_of_the_guide_work() {
         if line.starts_with("jobs backup ") || line.starts_with("jobs restore ") {
             // `backups.rs` and `restore.rs` run them on a service.
         } else if let Some(line) = line.strip_prefix("jobs ") {
-            let (command, file) = line.split_once(" > ").unwrap_or((line, "out"));
-            fs::write(site.path(file), site.run::<Tables>(command).unwrap()).unwrap();
+            site.run::<Tables>(line).unwrap();
         } else {
             assert!(
                 Command::new("sh")

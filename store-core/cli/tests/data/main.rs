@@ -2,6 +2,7 @@
 
 mod admin;
 mod backups;
+mod better_files;
 mod damage;
 mod fields;
 mod import;
@@ -9,6 +10,7 @@ mod init_reports;
 mod member_settings;
 mod named_log;
 mod plain_and_stowed;
+mod plain_copies;
 mod restore;
 mod round_trip;
 mod settings;

@@ -81,10 +81,13 @@ impl Site {
         let paths = match &mut command {
             DataCommand::Check {
                 source, key_file, ..
-            }
-            | DataCommand::Export {
-                source, key_file, ..
             } => [Some(source), None, key_file.as_mut()],
+            DataCommand::Export {
+                source,
+                output,
+                key_file,
+                ..
+            } => [Some(source), output.as_mut(), key_file.as_mut()],
             DataCommand::Import {
                 file,
                 backup,

@@ -2,6 +2,7 @@
 
 mod admin;
 mod backups;
+mod better_files;
 mod damage;
 mod fields;
 mod import;
@@ -10,6 +11,7 @@ mod member_settings;
 mod mistakes;
 mod named_log;
 mod plain_and_stowed;
+mod plain_copies;
 mod restore;
 mod round_trip;
 mod rules;

@@ -11,7 +11,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::value::RawValue;
-use store_core::{PageError, Version, ViewError};
+use store_core::{NoState, PageError, Version, ViewError};
 use store_service::http_forms::{
     BAD_REQUEST, Outcome, PROBLEM, Problem, REFUSED, SINCE, UNREADABLE_REFUSAL,
 };
@@ -27,8 +27,8 @@ const UNAVAILABLE: &str = "unavailable";
 
 /// The error of a handler: a status, with a plain text for the client. Behind [`problem_details`], a client can ask for JSON instead.
 ///
-/// `?` converts the errors of [commands](CommandError::http_status), request IDs, pages and `Store::view_latest`. The cause
-/// of a status 503 can name directories and the addresses of members, so it is only logged, with `tracing`.
+/// `?` converts the errors of [commands](CommandError::http_status), request IDs, pages, `Store::try_view` and `Store::view_latest`.
+/// The cause of a status 503 can name directories and the addresses of members, so it is only logged, with `tracing`.
 #[derive(Clone, Debug)]
 pub struct HttpError {
     status: StatusCode,
@@ -226,8 +226,8 @@ impl From<InvalidRequestId> for HttpError {
     }
 }
 
-impl From<store_core::NoState> for HttpError {
-    fn from(_: store_core::NoState) -> Self {
+impl From<NoState> for HttpError {
+    fn from(_: NoState) -> Self {
         PageError::NoState.into()
     }
 }

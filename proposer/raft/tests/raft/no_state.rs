@@ -1,5 +1,6 @@
 //! A member that waits to be added has no state. Everything that can wait or fail does so, and nothing shows its empty tables.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use axum::Router;
@@ -12,7 +13,7 @@ use store_core::{
     BackupError, Followed, HistoryError, PageError, Query, Read as _, Store, Version,
     WaitTimeoutError, Watch, WatchEnd, check_backup,
 };
-use store_inspect::{Inspector, query_page};
+use store_inspect::{HttpError, Inspector, query_page};
 use tower::ServiceExt as _;
 
 use crate::support::{Cluster, FOUR, Job, Jobs, PATIENCE};
@@ -55,6 +56,31 @@ fn nothing_is_served_until_the_member_has_a_state() {
             .router(),
     );
     assert!(!view.clone().has_state());
+    assert_eq!(
+        HttpError::from(store.try_view().unwrap_err())
+            .into_response()
+            .status(),
+        503
+    );
+    assert_eq!(view.table_sizes().count(), 0);
+    let queries: [&dyn Fn(); 6] = [
+        &|| _ = view.get::<Job>("a"),
+        &|| _ = view.find(all()),
+        &|| _ = view.find_owned(all()),
+        &|| _ = view.count(all()),
+        &|| _ = view.is_empty::<Job>(),
+        &|| view.for_each(drop),
+    ];
+    for query in queries {
+        let refusal = catch_unwind(AssertUnwindSafe(query)).unwrap_err();
+        assert!(
+            refusal
+                .downcast_ref::<&str>()
+                .unwrap()
+                .contains("`try_view`")
+        );
+    }
+    assert!(store.delete_where(all()).is_err());
     let saved = store.backup().allow_stale().to_file(&file).wait();
     assert!(matches!(saved, Err(BackupError::NoState)), "{saved:?}");
     let kept = check_backup::<Jobs>(std::fs::File::open(&file).unwrap(), None);
@@ -105,7 +131,7 @@ fn nothing_is_served_until_the_member_has_a_state() {
             .wait_for(Version::ZERO)
             .wait_timeout(PATIENCE)
             .unwrap();
-        assert_eq!(store.view().len::<Job>(), 2);
+        assert_eq!(store.try_view().unwrap().len::<Job>(), 2);
     });
     let [whole, resumed] = follows.map(|mut follow| follow.recv().unwrap());
     assert!(

@@ -45,7 +45,7 @@ where
             }
             Err(EachError::Stopped { cause, .. }) if cause.ends_writes() => return false,
             Err(EachError::Stopped { cause, .. }) => {
-                tracing::warn!("cannot write to the log, retrying: {cause}")
+                tracing::warn!("cannot write to the log, retrying: {cause}");
             }
         }
         sleep(RETRY_AFTER).await;

@@ -61,8 +61,11 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
         }
     }
 
-    /// Sends what `show` returns in place of each object. The result must depend on the object alone. A stream identifies each object by its
-    /// primary key, and omits a change that leaves the result equal. [Pages](crate#pages-of-a-mapped-feed) show only the result.
+    /// Sends what `show` returns in place of each object. The result must depend on the object alone. Clients see only the result, also in
+    /// the tokens of [pages](crate#pages-of-a-mapped-feed).
+    ///
+    /// A stream identifies each object by its primary key. So it fails unless the result has the key field, or the keys are
+    /// [public](Feed::public_keys). It omits a change that leaves the result equal.
     pub fn map<T: Serialize>(mut self, show: impl Fn(&O) -> T + Send + Sync + 'static) -> Self {
         self.show = Arc::new(move |object| output::mapped(object, &show(object)));
         self.is_mapped = true;
@@ -83,8 +86,8 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
         self
     }
 
-    /// Declares that clients may know the primary keys, and the keys of the indexes that order the pages. Page tokens then contain them
-    /// unencrypted, even if the [map](Feed::map) leaves them out, and work on every server.
+    /// Declares that clients may know the primary keys, and the keys of the indexes that order the pages. Streams and page tokens then
+    /// contain them, even if the [map](Feed::map) leaves them out, and the tokens work on every server.
     pub fn public_keys(mut self) -> Self {
         self.seal = None;
         self
@@ -130,6 +133,8 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
             query,
             show: Arc::clone(&self.show),
             is_mapped: self.is_mapped,
+            shows_key: (self.is_mapped && self.seal.is_some()).then_some(self.shows_key),
+            is_key_shown: false.into(),
             id_suffix,
             client: client.clone(),
             began: Instant::now(),

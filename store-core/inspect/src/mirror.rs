@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::http::StatusCode;
@@ -13,8 +14,8 @@ use ring::digest::{SHA256, digest};
 use serde::Serialize;
 use serde_json::json;
 use store_core::{
-    EventBatch, Followed, Kind, Object, Position, Query, Read as _, ResultChange, Schema, Snapshot,
-    Store, ViewError, Watch,
+    EventBatch, Followed, Kind, Position, Query, Read as _, ResultChange, Schema, Snapshot, Store,
+    ViewError, Watch,
 };
 use store_service::check_finite;
 use tokio::sync::mpsc::Sender;
@@ -22,7 +23,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::changes::{CHECK_TIME, Check, Item, Source};
 use crate::encoders::Encoders;
-use crate::error::HttpError;
+use crate::error::{FAILED, HttpError};
 use crate::limits::{PAGE_BYTES, ROWS_MAX};
 use crate::output::{Show, no_json_form, one_line};
 use crate::table::KeyText;
@@ -40,12 +41,19 @@ const SMALL: (usize, usize) = (32, 16 << 10);
 /// The pause after a failed read. Some logs refuse reads during an election instead of delaying them.
 const READ_PAUSE: Duration = Duration::from_millis(200);
 
+const HIDDEN_KEY: &str = "a stream identifies each object by its primary key, which the map of this feed hides; keep the key field in the \
+    map, or call `Feed::public_keys` if clients may know the keys";
+
 pub(crate) struct Mirror<O, S: Schema> {
     pub(crate) store: Store<S>,
     pub(crate) query: Query<O>,
     pub(crate) show: Arc<Show<O>>,
     /// Whether `show` may hide fields.
     pub(crate) is_mapped: bool,
+    /// Whether the JSON of an object shows its primary key. `None` if the keys are public anyway.
+    pub(crate) shows_key: Option<fn(&O, &str) -> bool>,
+    /// Set once an object has passed that check. Checking each one would take longer than sending it.
+    pub(crate) is_key_shown: AtomicBool,
     /// What follows the position in an event ID, if the feed is resumable.
     pub(crate) id_suffix: Option<String>,
     pub(crate) client: Sender<String>,
@@ -183,7 +191,7 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         {
             add(
                 &mut list,
-                &key_text(&*object)?,
+                &self.key_text(&object)?,
                 Some(&(self.show)(&object)?),
             );
         }
@@ -208,12 +216,12 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
             match change {
                 _ if list.len() > PAGE_BYTES => return Ok(None),
                 ResultChange::Entered(new) => {
-                    add(&mut list, &key_text(&**new)?, Some(&(self.show)(new)?));
+                    add(&mut list, &self.key_text(new)?, Some(&(self.show)(new)?));
                 }
                 ResultChange::Changed { old, new } => {
                     // Equal keys can have different texts, such as one instant in two time zones.
-                    let old_key = key_text(&**old)?;
-                    let new_key = key_text(&**new)?;
+                    let old_key = self.key_text(old)?;
+                    let new_key = self.key_text(new)?;
                     let json = (self.show)(new)?;
                     if old_key != new_key {
                         add(&mut list, &old_key, None);
@@ -223,7 +231,7 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
                     add(&mut list, &new_key, Some(&json));
                 }
                 ResultChange::Left { old, new } => match old.or(new) {
-                    Some(object) => add(&mut list, &key_text(&**object)?, None),
+                    Some(object) => add(&mut list, &self.key_text(object)?, None),
                     None => return Ok(None),
                 },
             }
@@ -231,15 +239,28 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         Ok(Some(list))
     }
 
+    /// Returns the key by which the client identifies an object. Fails if the map hides it.
+    fn key_text(&self, object: &O) -> Result<KeyText, HttpError> {
+        if let Some(shows_key) = self.shows_key
+            && !self.is_key_shown.load(Ordering::Relaxed)
+        {
+            if !shows_key(object, &(self.show)(object)?) {
+                return Err(HttpError::coded(
+                    StatusCode::INTERNAL_SERVER_ERROR,
+                    FAILED,
+                    HIDDEN_KEY,
+                ));
+            }
+            self.is_key_shown.store(true, Ordering::Relaxed);
+        }
+        check_finite::<serde_json::Error>(object.key()).map_err(no_json_form::<O>)?;
+        Ok(KeyText::of(object.key()))
+    }
+
     async fn send(&self, event: String, patience: Duration) -> Result<(), End> {
         let sent = self.client.send_timeout(event, patience).await;
         sent.map_err(|_| End::Unread)
     }
-}
-
-fn key_text<O: Object<Key: Serialize>>(object: &O) -> Result<KeyText, HttpError> {
-    check_finite::<serde_json::Error>(object.key()).map_err(no_json_form::<O>)?;
-    Ok(KeyText::of(object.key()))
 }
 
 /// Adds a put to a list of changes, or a delete if there is no object.

@@ -44,8 +44,8 @@ enum Change<'a, O, K: ?Sized> {
 /// A token is valid only for the same query. So a moving bound, as in `range(now..)`, must stay the same for all pages: let the client send it.
 ///
 /// # Errors
-/// Status 400 for a bad token or limit, and 503 if this member has no state or reaches no leader. Status 500 if the query has a limit of
-/// its own, or an object has no JSON form. Status 501 on a read replica.
+/// Status 400 for a bad token or limit, and 503 if this member has no state or reaches no leader. Status 500 if an object has no JSON
+/// form. Status 501 on a read replica.
 pub async fn query_page<S: Schema, O: Kind<S> + Serialize>(
     store: &Store<S>,
     query: Query<O>,
@@ -149,7 +149,7 @@ impl<S: Schema> PageRequest<S> {
 /// reset without that header, if the history in memory lacks that position, and if it falls more than 1 024 transactions behind. A reset also
 /// replaces more than 1 000 changes or about 4 MiB at once. So a slow client takes bounded memory; limit the number of clients yourself.
 ///
-/// The order and the limit of the query have no effect. The stream ends when the store is closed, or its member has lost the quorum.
+/// The order of the query has no effect. The stream ends when the store is closed, or its member has lost the quorum.
 ///
 /// # Errors
 /// Status 400 if `Last-Event-ID` is no position, and 503 if this member has no state, or is behind that position and reaches no leader.

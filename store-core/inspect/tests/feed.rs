@@ -281,7 +281,9 @@ async fn only_a_small_transaction_is_encoded_on_a_worker() {
     let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
     let worker = thread::current().id();
     client.connect(
-        &Feed::new(&store).map(move |it: &Note| (thread::current().id() == worker, it.text.len())),
+        &Feed::new(&store)
+            .map(move |it: &Note| (thread::current().id() == worker, it.text.len()))
+            .public_keys(),
         shown(),
     );
     client.read().await;
@@ -309,6 +311,27 @@ async fn a_read_replica_says_at_once_that_it_serves_nothing() {
             .status(),
         501
     );
+}
+
+/// A table of sessions has their tokens as its keys, and the stream sent them beside the mapped objects.
+#[tokio::test(start_paused = true)]
+async fn a_stream_sends_no_key_that_the_map_hides() {
+    const WHOLE: &str = "reset portion complete heartbeat";
+    let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+    let hiding = Feed::new(&store).map(|note: &Note| json!({ "text": note.text }));
+    client.connect(&hiding, shown());
+    assert_eq!(client.read().await, WHOLE);
+    put(&store, 0..2, "a");
+    assert_eq!(client.read().await, "reset error");
+    let showing = Feed::new(&store).map(|note: &Note| json!({ "id": note.id }));
+    for (feed, expected) in [
+        (hiding.clone(), "reset error"),
+        (hiding.public_keys(), WHOLE),
+        (showing, WHOLE),
+    ] {
+        client.connect(&feed, shown());
+        assert_eq!(client.read().await, expected);
+    }
 }
 
 #[tokio::test]
@@ -462,7 +485,9 @@ async fn simulate(seed: u64) {
             client.buffered = world.random.below(2) * 200;
             let feed = Feed::new(&world.members[member].1).resumable(revision);
             client.connect(
-                &feed.map(move |note: &Note| json!([note.text, revision])),
+                &feed
+                    .map(move |note: &Note| json!([note.text, revision]))
+                    .public_keys(),
                 shown(),
             );
             (connected, waits_since) = (Instant::now(), Instant::now());

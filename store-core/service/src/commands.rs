@@ -233,7 +233,8 @@ where
         let store = &self.executor.store;
         loop {
             let first_use = request.id.as_ref().map(RequestId::first_use);
-            request.since = first_use.map_or(0, |it| it.begin(store.view().version().get()));
+            let current = store.view().version().get();
+            request.since = first_use.map_or(current, |it| it.begin(current));
             attempts.is_running = true;
             let answer = self.attempt(&request).await;
             attempts.is_running = false;

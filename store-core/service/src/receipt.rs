@@ -88,12 +88,11 @@ impl Receipt {
         };
         let are_kept =
             oldest.offset == 0 || oldest.meta.version.get() <= request.since.saturating_add(1);
-        match request
-            .may_be_retry
-            .then(|| evicted.past_of(id.as_str(), tx.now()))
-        {
-            Some(Past::Used) => Err(Answer::AlreadyRun),
-            Some(Past::Unknown) => Err(Answer::Unprotected),
+        match (evicted.past_of(id.as_str(), tx.now()), request.may_be_retry) {
+            (Past::Used, true) => Err(Answer::AlreadyRun),
+            (Past::Unknown, true) => Err(Answer::Unprotected),
+            // The caller has taken a retry for a new ID. It may run release 0.2.14, which knows only this answer.
+            (Past::Used, false) => Err(Answer::Forgotten),
             _ if !are_kept => Err(Answer::Forgotten),
             _ => Ok(()),
         }

@@ -556,10 +556,9 @@ impl<S: Schema> Pipeline<S> {
         self.has_state = true;
         let forgotten = self.history.begin(version, epoch);
         // Tell the watchers even if nothing differs: changes in between may have cancelled out.
-        if version > self.committed.position.version {
-            self.history
-                .epochs()
-                .install(self.committed.position.version, version);
+        let before = self.committed.position.version;
+        if version > before {
+            self.history.epochs().install(before, version);
             effects.news.push(News {
                 version,
                 events: difference.into(),

@@ -242,6 +242,6 @@ impl<O> fmt::Debug for Query<O> {
         f.debug_struct("Query")
             .field("plan", &self.plan)
             .field("reverse", &self.reverse)
-            .finish()
+            .finish_non_exhaustive()
     }
 }

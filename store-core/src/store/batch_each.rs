@@ -48,9 +48,9 @@ pub enum ItemError<E> {
     /// The closure has returned this error.
     #[error("{0}")]
     Rejected(E),
-    /// Its changes do not fit into one transaction of the log, or it has failed after a
+    /// Its changes do not fit into one transaction, or it has failed after a
     /// [`CascadeTooLarge`](crate::ReferenceError::CascadeTooLarge).
-    #[error("its changes are too large for the log")]
+    #[error("its changes are too large for one transaction")]
     TooLarge,
 }
 
@@ -128,11 +128,11 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                 TransactionError::Aborted(AbortReason::TooLarge { max, .. })
                     if max < refused_above =>
                 {
-                    refused_above = max
+                    refused_above = max;
                 }
                 // The log counts all bytes.
                 TransactionError::Aborted(AbortReason::TooLarge { .. }) if may_exempt => {
-                    may_exempt = false
+                    may_exempt = false;
                 }
                 cause => {
                     return Err(EachError::Stopped {
@@ -151,7 +151,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 }
 
-/// Applies an item, and fails if its changes alone exceed the limit of the log.
+/// Applies an item, and fails if its changes alone exceed the limits of a transaction.
 fn within_limit<S: Schema, E>(
     tx: &mut WriteTx<'_, S>,
     may_exempt: bool,
@@ -162,7 +162,9 @@ fn within_limit<S: Schema, E>(
     tx.has_met_too_large = false;
     let applied = apply(tx);
     let excess = (tx.bytes() - bytes_before).saturating_sub(tx.limits().bytes);
+    let has_too_many = tx.changes().len() - changes_before > tx.limits().changes;
     match applied {
+        Ok(()) if has_too_many => Err(ItemError::TooLarge),
         Ok(()) if excess == 0 => Ok(()),
         Ok(()) if may_exempt && excess <= exempt_len(&tx.changes()[changes_before..]) => Ok(()),
         Err(error) if !tx.has_met_too_large => Err(ItemError::Rejected(error)),

@@ -37,7 +37,7 @@ impl<O: Object> Table<O> {
     /// Like [`Read::page_after`](crate::Read::page_after).
     ///
     /// # Errors
-    /// If the token is invalid, the query has a limit, or it scans several keys of an index.
+    /// If the token is invalid, or the query scans several keys of an index.
     #[inline(never)]
     #[expect(
         clippy::needless_pass_by_value,
@@ -77,7 +77,7 @@ impl<O: Object> Table<O> {
     /// Like [`Read::page_by_index`](crate::Read::page_by_index).
     ///
     /// # Errors
-    /// If the token is invalid, or the query has a limit.
+    /// If the token is invalid.
     #[expect(
         clippy::needless_pass_by_value,
         reason = "a query is made for one call"
@@ -98,7 +98,7 @@ impl<O: Object> Table<O> {
         })
     }
 
-    /// Returns up to `size` objects from the start of a page. Ignores the limit of the query.
+    /// Returns up to `size` objects from the start of a page.
     #[inline(never)]
     pub(super) fn page_at(
         &self,

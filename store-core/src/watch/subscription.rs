@@ -305,8 +305,8 @@ impl<S: Schema> Subscription<S> {
     /// # Blocking
     /// Blocks until there is a batch.
     pub fn recv(&mut self) -> Result<EventBatch<S>, WatchEnd> {
-        self.next(|queue| Some(queue.recv()))
-            .expect("a result, because the queue waits for one")
+        let next = self.next(|queue| Some(queue.recv()));
+        next.unwrap_or_else(|| unreachable!("the queue waits for a batch or its end"))
     }
 
     /// Async version of [`Subscription::recv`]. Works with any executor, and needs the feature `stream`.

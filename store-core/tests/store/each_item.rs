@@ -79,3 +79,24 @@ fn no_item_is_committed_twice_or_reported_wrongly_when_the_log_refuses_a_transac
         assert!((0..1_000).all(|id| store.view().get::<Host>(&id).is_none() == must_fail(&id)));
     });
 }
+
+#[test]
+fn an_item_with_too_many_changes_does_not_stop_the_others() {
+    let options = store_core::StoreOptions {
+        transaction_changes_max: 4,
+        ..Default::default()
+    };
+    let store = Store::<Tables>::with_options(Loopback::new(), options).unwrap();
+    let ended = store.batch_each(&[0..4, 4..9, 9..10], |tx, ids| {
+        ids.clone().try_for_each(|id| {
+            tx.create(Host {
+                id,
+                address: id,
+                ..Host::default()
+            })
+            .map(drop)
+        })
+    });
+    assert!(matches!(failures(ended)[..], [(1, ItemError::TooLarge)]));
+    assert_eq!(store.view().len::<Host>(), 5);
+}

@@ -316,7 +316,7 @@ where
             if let Some(skipped) = skipped {
                 plan = plan.after_pause(now - skipped);
             }
-            match Orchestration::view(store.view()) {
+            match Orchestration::view(store.partial_view()) {
                 view if view.epoch() == epoch => {
                     manager.plan(&view, &mut plan);
                     kept.plan(&view, &mut plan);

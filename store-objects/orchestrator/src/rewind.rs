@@ -43,7 +43,7 @@ pub(crate) fn rewind_in<S: Schema, P: Proposer<Changes<S>>>(
 where
     Orchestration: BaseOf<S>,
 {
-    let view = Orchestration::view(store.view());
+    let view = Orchestration::view(store.partial_view());
     let stamps = stamps(&view, now);
     // No later than any corrected time, so that a task still ends before its successor is created.
     let first = now - Duration::from_nanos(stamps.len() as u64);

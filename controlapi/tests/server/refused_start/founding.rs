@@ -55,7 +55,9 @@ fn save_and_lose_log(state: &Path) {
 }
 
 fn has_old_objects(store: &Store<Orchestration>) -> bool {
-    let view = store.view();
+    let Ok(view) = store.try_view() else {
+        return false;
+    };
     view.get::<Service>(Id::new("service1")).is_none()
         && view.get::<Service>(Id::new("service2")).is_some()
         && view.get::<Config>(Id::new("config1")).is_some()

@@ -205,9 +205,12 @@ async fn three_managers_elect_a_leader_and_replicate() {
         })
         .await;
         until("all have it", async || {
-            members
-                .iter()
-                .all(|member| member.store.view().len::<Node>() == 4)
+            members.iter().all(|member| {
+                member
+                    .store
+                    .try_view()
+                    .is_ok_and(|view| view.len::<Node>() == 4)
+            })
         })
         .await;
     }

@@ -10,12 +10,14 @@ use crate::support::{site, until};
 async fn archive(store: &Store<Tables>, sql: &Client, item: Item<Line>) -> Result<Next, Failure> {
     let line = item.object;
     if !item.is_gone {
-        let insert = "INSERT INTO old_line (number, text) VALUES ($1, $2) ON CONFLICT DO NOTHING";
+        let insert = "INSERT INTO old_line (number, text) VALUES ($1, $2) ON CONFLICT (number) DO UPDATE SET text = $2";
         sql.execute(insert, &[&i64::try_from(line.number)?, &line.text])
             .await?;
-        store
-            .update_async(|tx| tx.delete::<Line>(&line.number))
-            .await?;
+        let delete = store.update_async(|tx| match tx.get::<Line>(&line.number) {
+            Some(now) if now.meta == line.meta => tx.delete::<Line>(&line.number).map(drop),
+            _ => Ok(()), // It has changed, and gets another run.
+        });
+        delete.await?;
     }
     Ok(Next::Done)
 }
@@ -43,7 +45,7 @@ fn each_old_row_reaches_the_table_once_although_inserts_fail_or_repeat() {
 
     // A former leader has inserted the first row, and has then failed.
     site.sql(&format!(
-        "set role {}; create table old_line (number int8 primary key, text text); insert into old_line values (0, 'old 0')",
+        "set role {}; create table old_line (number int8 primary key, text text); insert into old_line values (0, 'old, before an edit')",
         site.name
     ));
     until("the archive", || {

@@ -162,7 +162,7 @@ fn a_founder_that_has_lost_its_disk_does_not_restore_again() {
     fs::remove_dir_all(dir.path().join("1")).unwrap();
     let first = start(&cluster, ONE, Some(&file));
     until("its end", || first.store.failure());
-    assert_eq!(first.store.view().len::<Job>(), 0);
+    assert_eq!(first.store.partial_view().len::<Job>(), 0);
     assert_eq!(second.store.view().len::<Job>(), 2);
 }
 

@@ -76,7 +76,7 @@ fn open(
 }
 
 fn jobs(store: &Store<Jobs>) -> usize {
-    store.view().len::<Job>()
+    store.partial_view().len::<Job>()
 }
 
 fn fill(store: &Store<Jobs>, jobs: usize) {

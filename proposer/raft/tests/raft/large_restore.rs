@@ -90,7 +90,7 @@ fn backup(texts: impl IntoIterator<Item = String>) -> (Vec<u8>, store_core::Dige
 
 /// Writes until the follower has applied the restore, and leaves the restored objects. Each write must succeed.
 fn write_beside(leader: &Store<Rows>, follower: &Store<Rows>, id: u32) {
-    while follower.view().len::<Row>() == 0 {
+    while follower.partial_view().len::<Row>() == 0 {
         let row = || Row {
             id,
             ..Row::default()

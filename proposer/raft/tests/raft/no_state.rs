@@ -34,28 +34,10 @@ fn get(router: &Router, path: &str) -> (u16, String) {
     )
 }
 
-/// A proxy was told that it had no backends, and a stale backup replaced a good file by an empty one.
-#[test]
-fn nothing_is_served_until_the_member_has_a_state() {
-    let cluster = Cluster::<Jobs>::start_with(1, |_, member| member, Store::new);
-    let (leader, dir) = (cluster.leader(), tempfile::tempdir().unwrap());
-    let [first, last] = ["a", "b"].map(|id| {
-        leader.store.update(|tx| tx.create(Job::new(id))).unwrap();
-        leader.store.view().position()
-    });
-    let file = dir.path().join("nightly");
-    leader.store.backup().to_file(&file).wait().unwrap();
-
-    let member = cluster.restart(FOUR);
-    let (store, all) = (&member.store, Query::<Job>::all);
-    let (view, router) = (
-        store.view(),
-        Inspector::new(store)
-            .table::<Job>()
-            .without_token()
-            .router(),
-    );
-    assert!(!view.clone().has_state());
+/// Code that removes the resources without an object would have removed all.
+fn assert_refuses_queries(store: &Store<Jobs>) {
+    let view = store.view();
+    let all = Query::<Job>::all;
     assert_eq!(
         HttpError::from(store.try_view().unwrap_err())
             .into_response()
@@ -81,6 +63,31 @@ fn nothing_is_served_until_the_member_has_a_state() {
         );
     }
     assert!(store.delete_where(all()).is_err());
+}
+
+/// A proxy was told that it had no backends, and a stale backup replaced a good file by an empty one.
+#[test]
+fn nothing_is_served_until_the_member_has_a_state() {
+    let cluster = Cluster::<Jobs>::start_with(1, |_, member| member, Store::new);
+    let (leader, dir) = (cluster.leader(), tempfile::tempdir().unwrap());
+    let [first, last] = ["a", "b"].map(|id| {
+        leader.store.update(|tx| tx.create(Job::new(id))).unwrap();
+        leader.store.view().position()
+    });
+    let file = dir.path().join("nightly");
+    leader.store.backup().to_file(&file).wait().unwrap();
+
+    let member = cluster.restart(FOUR);
+    let (store, all) = (&member.store, Query::<Job>::all);
+    let (view, router) = (
+        store.view(),
+        Inspector::new(store)
+            .table::<Job>()
+            .without_token()
+            .router(),
+    );
+    assert!(!view.clone().has_state());
+    assert_refuses_queries(store);
     let saved = store.backup().allow_stale().to_file(&file).wait();
     assert!(matches!(saved, Err(BackupError::NoState)), "{saved:?}");
     let kept = check_backup::<Jobs>(std::fs::File::open(&file).unwrap(), None);

@@ -14,7 +14,7 @@ use proposer_raft::{
     replay_stopped,
 };
 use proposer_testing::is_linux_or_skip;
-use store_core::{Changes, Read as _, Store, offline};
+use store_core::{Changes, Read as _, Snapshot, Store, offline};
 
 use crate::support::*;
 
@@ -52,8 +52,9 @@ fn key() -> Key {
 }
 
 fn has_jobs(store: &Store<Jobs>, count: usize) -> bool {
-    let view = store.view();
-    (0..count).all(|job| view.get::<Job>(&job.to_string()).is_some())
+    let has =
+        |view: &Snapshot<Jobs>| (0..count).all(|job| view.get::<Job>(&job.to_string()).is_some());
+    count == 0 || store.try_view().is_ok_and(|view| has(&view))
 }
 
 struct Program<'a> {

@@ -238,7 +238,7 @@ fn all_members_may_name_the_backup_that_only_the_first_has() {
         wait_until(|| {
             members
                 .iter()
-                .all(|(store, _)| store.view().len::<Job>() == 1)
+                .all(|(store, _)| store.try_view().is_ok_and(|view| view.len::<Job>() == 1))
         });
     }
 }

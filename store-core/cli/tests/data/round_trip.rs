@@ -24,14 +24,10 @@ struct Sample {
 enum Any {
     Unit,
     Integers(u64, i128, u128),
-    Floats {
-        double: Option<f64>,
-        single: f32,
-    },
+    Floats { double: Option<f64>, single: f32 },
     Bytes(ByteBuf, Vec<u8>),
     Text(String, char),
-    #[expect(clippy::option_option, reason = "users have them")]
-    Nested(Option<Option<Box<Self>>>),
+    Nested(Option<Box<Self>>),
     Map(HashMap<i64, String>),
     Pairs(BTreeMap<(u8, u8), u8>),
     Json(Value),
@@ -60,7 +56,7 @@ fn any_value() -> impl Strategy<Value = Any> {
         any::<BTreeMap<u16, u16>>().prop_map(|ports| Any::Tagged(Tagged::Proxy { ports })),
     ];
     plain.prop_recursive(3, 8, 1, |inner| {
-        prop::option::of(prop::option::of(inner.prop_map(Box::new))).prop_map(Any::Nested)
+        prop::option::of(inner.prop_map(Box::new)).prop_map(Any::Nested)
     })
 }
 

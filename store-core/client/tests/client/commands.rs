@@ -256,23 +256,33 @@ async fn a_later_call_never_repeats_a_command() {
             "{ended:?}"
         );
     }
+    // A restarted script takes a fresh version for its stored ID.
+    let request = reqwest::Client::new().post(format!("{}/requests/{id}", url(port)));
+    let request = request
+        .header("content-type", "application/json")
+        .header("statehouse-since", "6");
+    let repeated = request
+        .body(serde_json::to_vec(&command).unwrap())
+        .send()
+        .await;
+    assert_eq!(repeated.unwrap().status(), 412);
     assert_eq!(store.view().len::<Run>(), 6);
 
     // The advice of the refusal, as a script follows it.
-    let post = || {
+    let script = || {
         let request = reqwest::Client::new().post(url(other_port) + "/requests/r1");
         request
             .header("content-type", "application/json")
             .body(serde_json::to_vec(&command).unwrap())
     };
-    let refused = post().send().await.unwrap();
+    let refused = script().send().await.unwrap();
     assert_eq!(refused.status(), 428);
     assert_has(
         &refused.text().await.unwrap(),
         "Only if the ID is new, send it with the header `statehouse-since: 6`",
     );
     assert_eq!(
-        post()
+        script()
             .header("statehouse-since", "6")
             .send()
             .await
@@ -280,6 +290,6 @@ async fn a_later_call_never_repeats_a_command() {
             .status(),
         200
     );
-    assert_eq!(post().send().await.unwrap().status(), 200);
+    assert_eq!(script().send().await.unwrap().status(), 200);
     assert_eq!(store.view().len::<Run>(), 7);
 }

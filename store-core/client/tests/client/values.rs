@@ -44,7 +44,9 @@ fn put(store: &Store<Tables>, name: &Name, shown: u8, hidden: u8) -> store_clien
 
 async fn mirrored() -> (Store<Tables>, Mirror<u8>) {
     let store = Store::new(Loopback::new()).unwrap();
-    let feed = Feed::<Port, _>::new(&store).map(|it| it.shown);
+    let feed = Feed::<Port, _>::new(&store)
+        .public_keys()
+        .map(|it| it.shown);
     let stream = get(async move |headers: HeaderMap| feed.stream(Query::all(), &headers));
     let port = listen(Router::new().route("/", stream)).await;
     (store, client(port).mirror("/").await.unwrap())
@@ -154,11 +156,13 @@ async fn the_advised_last_variant_takes_any_unknown_one() {
     for shown in 0..3 {
         put(&store, &Name::Number(shown.into()), shown, 0);
     }
-    let feed = Feed::<Port, _>::new(&store).map(|it| match it.shown {
-        0 => New::Waiting,
-        1 => New::Paused,
-        code => New::Failed { code },
-    });
+    let feed = Feed::<Port, _>::new(&store)
+        .public_keys()
+        .map(|it| match it.shown {
+            0 => New::Waiting,
+            1 => New::Paused,
+            code => New::Failed { code },
+        });
     let stream = get(async move |headers: HeaderMap| feed.stream(Query::all(), &headers));
     let port = listen(Router::new().route("/", stream)).await;
     let view = client(port).mirror::<Old>("/").await.unwrap().view();

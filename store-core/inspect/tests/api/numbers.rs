@@ -54,7 +54,10 @@ async fn such_a_number_fails_only_the_queries_that_contain_it() {
     let error = query_page(&store, Query::<Limit>::all(), &uri).await;
     assert!(error.unwrap_err().to_string().contains("its key is 2"));
     let whole = Feed::<Limit, _>::new(&store);
-    for feed in [whole.clone(), whole.clone().map(|it| [it.max])] {
+    for feed in [
+        whole.clone(),
+        whole.clone().public_keys().map(|it| [it.max]),
+    ] {
         let error = feed.page(Query::all(), &uri).await.unwrap_err().to_string();
         assert!(
             error.starts_with("500") && error.contains("number inf"),

@@ -57,7 +57,7 @@ impl Due {
                 }
                 // This log exempts no object from its limit, or a full disk takes no mark. So the first object stays.
                 Err(Error::Aborted(AbortReason::TooLarge { .. } | AbortReason::NoSpace { .. })) => {
-                    next = Some(start + 1)
+                    next = Some(start + 1);
                 }
                 outcome => next = outcome?.value,
             }

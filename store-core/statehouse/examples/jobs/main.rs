@@ -128,15 +128,16 @@ impl TypedCommand for Request {
 }
 
 async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
-    // The job was deleted, or no longer matches the query. Clean up here.
+    // The job has left the query, for example because it is done, or it was deleted.
     if item.is_gone {
         return Ok(Next::Done);
     }
     let job = &item.object;
     println!("{} runs job {}", job.worker, job.id);
-    store
-        .update_async(|tx| tx.modify::<Job>(&job.id, |job| job.state = State::Done))
-        .await?;
+    let mut done = Job::clone(job);
+    done.state = State::Done;
+    // If the job has changed meanwhile, this fails, and the new state gets a run of its own.
+    store.update_async(|tx| tx.update(done.clone())).await?;
     Ok(Next::Done) // `Next::After(duration)` would run it again.
 }
 

@@ -63,10 +63,9 @@ pub(crate) fn build(
 
 async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
     if !item.is_gone {
-        let id = item.object.id;
-        store
-            .update_async(|tx| tx.modify::<Job>(&id, |job| job.is_done = true))
-            .await?;
+        let mut done = Job::clone(&item.object);
+        done.is_done = true;
+        store.update_async(|tx| tx.update(done.clone())).await?;
     }
     Ok(Next::Done)
 }

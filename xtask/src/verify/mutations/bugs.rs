@@ -556,8 +556,8 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "the difference to an installed state passes for one transaction",
         file: "store-core/src/commit/pipeline.rs",
-        original: "self.history.epochs().install(version);",
-        replacement: "if !BUG { self.history.epochs().install(version); }",
+        original: "self.history.epochs().install(before, version);",
+        replacement: "if !BUG { self.history.epochs().install(before, version); }",
     },
     Edit {
         what: "only watches with a matching difference hear of an installed state",

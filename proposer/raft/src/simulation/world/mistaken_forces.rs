@@ -42,7 +42,7 @@ fn cluster_of(process: &Process) -> u64 {
 }
 
 fn numbers_of(process: &Process) -> BTreeSet<u64> {
-    let content = content(&process.store.view());
+    let content = content(&process.store.partial_view());
     content.into_values().flatten().collect()
 }
 

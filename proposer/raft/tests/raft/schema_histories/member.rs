@@ -136,7 +136,7 @@ impl<S: Schema, O: Kind<S, Key = u64>> Member for Running<S, O> {
             .failure()
             .filter(|reason| *reason != store_core::AbortReason::Removed);
         assert_eq!(failure, None);
-        let view = self.1.view();
+        let view = self.1.partial_view();
         view.check_invariants();
         let flags: Vec<_> = (0..super::FLAGS).map(|id| view.get::<O>(&id)).collect();
         (view.version(), format!("{flags:?}"))

@@ -64,7 +64,7 @@ impl<S: Release> Member for (Arc<Raft<Changes<S>>>, Store<S>) {
     }
 
     fn job(&self, id: &str) -> Option<String> {
-        let job = self.1.view().get::<S::Job>(id)?.clone();
+        let job = self.1.try_view().ok()?.get::<S::Job>(id)?.clone();
         let (text, meta) = (format!("{job:?}"), format!("{:?}", job.meta()));
         let (_, fields) = text.split_once(&meta).unwrap();
         Some(fields.trim_matches([',', ' ', '}']).replace('"', "'"))
@@ -73,7 +73,7 @@ impl<S: Release> Member for (Arc<Raft<Changes<S>>>, Store<S>) {
     fn state(&self) -> Vec<String> {
         let mut objects = Vec::new();
         self.1
-            .view()
+            .partial_view()
             .for_each(|object| objects.push(format!("{object:?}")));
         objects
     }

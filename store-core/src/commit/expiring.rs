@@ -7,7 +7,6 @@ use std::sync::Arc;
 use crate::commit::write::{WriteTx, read_back};
 use crate::object::error::RuleError;
 use crate::object::meta::Meta;
-use crate::object::reference::ReferenceError;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::kind::Kind;
@@ -16,10 +15,8 @@ impl<S: Schema> WriteTx<'_, S> {
     /// Marks the object in a slot, so that each later update fails. Only its `Meta` changes, so no rule is asked.
     pub(super) fn mark_expiring<O: Kind<S>>(&mut self, slot: u32) -> Result<(), RuleError> {
         let old = Arc::clone(self.tables.get::<O>().row(slot));
-        // A table need not implement `Clone`.
-        let mut bytes = Vec::new();
-        old.encode(&mut bytes);
-        let mut copy = O::decode(&bytes).map_err(RuleError::new)?;
+        let mut copy = copy_of::<S, O>(&old)
+            .ok_or_else(|| RuleError::new("its encoding cannot be decoded"))?;
         copy.set_meta(Meta::expiring(self.version(), old.meta().created));
         let mut change = Event::Updated {
             old: Some(O::wrap(old)),
@@ -36,8 +33,12 @@ impl<S: Schema> WriteTx<'_, S> {
     }
 }
 
-/// Returns the error for an update of a marked object.
-#[cold]
-pub(super) fn expiring(table: &'static str, key: String) -> RuleError {
-    RuleError::new(ReferenceError::Expiring { table, key })
+/// Copies an object through the encoding of the schema, because a table need not implement `Clone`.
+fn copy_of<S: Schema, O: Kind<S>>(object: &Arc<O>) -> Option<O> {
+    let mut bytes = Vec::new();
+    S::encode_changes(&[Event::Created(O::wrap(Arc::clone(object)))], &mut bytes);
+    let change = S::decode_changes(&bytes).ok()?.pop()?;
+    let copy = Arc::clone(O::unwrap(change.object())?);
+    drop(change);
+    Arc::into_inner(copy)
 }

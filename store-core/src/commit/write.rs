@@ -8,7 +8,6 @@ use std::time::SystemTime;
 
 use proposer::{AbortReason, Epoch, Version};
 
-use crate::commit::expiring::expiring;
 use crate::commit::integrity::{AnyEvent, Integrity};
 use crate::commit::options::Limits;
 use crate::commit::quota::Usage;
@@ -16,6 +15,7 @@ use crate::commit::retired::SmallList;
 use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
 use crate::object::key_text;
 use crate::object::meta::Meta;
+use crate::object::reference::ReferenceError;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::kind::{Checked, Kind};
@@ -233,7 +233,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         let old = slot.map(|slot| table.row(slot));
         let stored = old.map_or(given, |old| old.meta());
         if old.is_some() && stored.is_expiring() {
-            return Err(expiring(O::TABLE, key_text(object.key())).into());
+            return Err(expiring(O::TABLE, key_text(object.key())));
         }
         let created = created.or(stored.created);
         object.set_meta(Meta {
@@ -546,6 +546,11 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         self.bytes += bytes;
         self.changes.push(change);
     }
+}
+
+#[cold]
+fn expiring(table: &'static str, key: String) -> UpdateError {
+    RuleError::new(ReferenceError::Expiring { table, key }).into()
 }
 
 /// Checks a change. Returns the object to store, which the change then has too, and the size of the change in the log.

@@ -28,6 +28,14 @@ pub struct Limited<O> {
     pub(crate) limit: usize,
 }
 
+impl<O> Query<O> {
+    /// Returns at most `limit` objects. Call it last.
+    #[must_use]
+    pub const fn limit(self, limit: usize) -> Limited<O> {
+        Limited { query: self, limit }
+    }
+}
+
 impl<O> Limited<O> {
     /// Returns the query without its limit.
     #[must_use]

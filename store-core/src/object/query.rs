@@ -11,7 +11,6 @@ use std::sync::{Arc, OnceLock};
 use crate::object::candidate::Catalog;
 use crate::object::condition::{Condition, Filter};
 use crate::object::key_range::KeyRange;
-use crate::object::limited::Limited;
 use crate::object::plan::{Operator, Plan};
 
 /// Selects objects of kind `O`, and their order. Each [`Index`](crate::Index) makes queries, and reads and watches take them.
@@ -35,7 +34,7 @@ use crate::object::plan::{Operator, Plan};
 /// first operand, then the remaining ones of the second, and so on. It returns each object once.
 ///
 /// [`rev`](Query::rev) and [`limit`](Query::limit) apply to the whole result, so they come last. A query with a limit has
-/// [another type](Limited), which cannot be an operand. Combining panics if a later operand is reversed.
+/// [another type](crate::Limited), which cannot be an operand. Combining panics if a later operand is reversed.
 ///
 /// # Complexity
 /// An *or* of n ranges takes O(n log n) to start, and reads each index entry once, even if several ranges contain it. As a later
@@ -166,12 +165,6 @@ impl<O> Query<O> {
             reverse: !self.reverse,
             ..self
         }
-    }
-
-    /// Returns at most `limit` objects. Call it last.
-    #[must_use]
-    pub const fn limit(self, limit: usize) -> Limited<O> {
-        Limited { query: self, limit }
     }
 
     pub(crate) fn range(index: &'static str, range: KeyRange) -> Self {

@@ -119,7 +119,7 @@ async fn objects_at_the_limit_are_deleted_in_every_way_after_their_table_has_gro
             1 => _ = store.delete_where(Query::<Note>::all().rev()).unwrap(),
             2 => _ = store.delete_cascade::<Note>(&0).unwrap(),
             3 => {
-                _ = store
+                store
                     .batch_each(&ids, |tx, id| tx.delete::<Note>(id).map(drop))
                     .unwrap();
             }

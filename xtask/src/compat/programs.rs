@@ -1,8 +1,6 @@
 //! Compiles the examples of a release with the crates of the working tree.
 //!
-//! A generated workspace has one package per released crate, with the programs and dependencies that the release
-//! declared. Unpublished crates, such as test support, come from the release, too.
-//! So today's tests, their support and their dependencies are free to change.
+//! A generated workspace has one package per published crate, with the examples and dependencies that the release declared.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -17,7 +15,7 @@ use super::{LastRelease, Upgrading};
 use crate::command_line::CommandLine;
 use crate::workspace::{Kind, Metadata, Package, root};
 
-/// Checks the programs of a release. Nothing is linked or run. An error passes if it names an item that has an upgrade step.
+/// Checks the programs of a release. Nothing is linked or run. An error passes if it marks an item that has an upgrade step.
 pub(super) fn check(release: &LastRelease, today: &Metadata, upgrading: &Upgrading) -> Result<()> {
     let dir = today.target_directory.join("compat");
     if dir.exists() {
@@ -28,34 +26,16 @@ pub(super) fn check(release: &LastRelease, today: &Metadata, upgrading: &Upgradi
     )?;
     let released = unpack(release, &dir.join(format!("{:.7}", release.commit)))?;
     let workspace = dir.join("programs");
-    let (published, unpublished): (Vec<_>, Vec<_>) = released
-        .iter()
-        .partition(|package| package.publish.is_none());
-    let support: Vec<_> = unpublished.iter().map(|package| &*package.name).collect();
-    for package in published {
-        let text = dependencies(package, today, &support)? + &programs(package, today)?;
+    for package in released.iter().filter(|package| package.publish.is_none()) {
+        let text = dependencies(package, today)? + &programs(package, today)?;
         write_package(&workspace, &format!("released-{}", package.name), &text)?;
-    }
-    for package in unpublished {
-        if let Some(library) = package.targets_of("lib").next() {
-            let dependencies = dependencies(package, today, &support)?;
-            let text = format!(
-                "[lib]
-path = {}
-test = false
-bench = false
-{dependencies}",
-                json!(library.src_path)
-            );
-            write_package(&workspace, &format!("released-{}", package.name), &text)?;
-        }
     }
     // Empty packages enable the same features of dependencies as today's workspace, so cargo reuses what clippy has built.
     for package in today.members() {
         let is_macro = package.targets_of("proc-macro").next().is_some();
         let text = format!(
             "[lib]\nproc-macro = {is_macro}\n{}",
-            dependencies(package, today, &[])?
+            dependencies(package, today)?
         );
         write_package(&workspace, &format!("features-{}", package.name), &text)?;
     }
@@ -85,14 +65,7 @@ bench = false
         output.status.success() || !errors.is_empty(),
         "cargo has failed before it compiled the examples"
     );
-    let has_step = |error: &&Value| {
-        let message = error["message"].as_str().unwrap_or_default();
-        // The compiler names the item first, and then its type.
-        message
-            .split('`')
-            .nth(1)
-            .is_some_and(|item| upgrading.names(item))
-    };
+    let has_step = |error: &&Value| marked_code(error).is_some_and(|code| upgrading.names(&code));
     let broken = errors.into_iter().filter(|error| !has_step(error));
     let broken: String = broken
         .filter_map(|error| error["rendered"].as_str())
@@ -102,6 +75,18 @@ bench = false
         "{broken}examples of the last release do not compile; see \"Compatibility\" in docs/CONTRIBUTING.md"
     );
     Ok(())
+}
+
+/// Returns the code that a diagnostic of the compiler marks, within its first line.
+fn marked_code(diagnostic: &Value) -> Option<String> {
+    let spans = diagnostic["spans"].as_array()?;
+    let line = &spans.iter().find(|span| span["is_primary"] == true)?["text"][0];
+    let column = |name: &str| usize::try_from(line[name].as_u64()?).ok()?.checked_sub(1);
+    let before_end = line["text"]
+        .as_str()?
+        .chars()
+        .take(column("highlight_end")?);
+    Some(before_end.skip(column("highlight_start")?).collect())
 }
 
 /// Writes the files of a release to `dir`, and returns its packages.
@@ -118,9 +103,8 @@ fn unpack(release: &LastRelease, dir: &Path) -> Result<Vec<Package>> {
     Ok(serde_json::from_str::<Members>(&json)?.packages)
 }
 
-/// Returns the dependencies of `package` as TOML. Members of the workspace are taken from the working tree, except for
-/// the `support` crates of the release.
-fn dependencies(package: &Package, today: &Metadata, support: &[&str]) -> Result<String> {
+/// Returns the dependencies of `package` as TOML. Members of the workspace are taken from the working tree.
+fn dependencies(package: &Package, today: &Metadata) -> Result<String> {
     let mut text = String::new();
     for dependency in &package.dependencies {
         // Pinned previews are internals of a crate, and an old pin would conflict with a new one.
@@ -137,17 +121,9 @@ fn dependencies(package: &Package, today: &Metadata, support: &[&str]) -> Result
             Kind::Dev => "dev-dependencies",
             Kind::Build => continue,
         };
-        let (name, source) = if support.contains(&&*dependency.name) {
-            let name = format!("released-{}", dependency.name);
-            let path = format!("path = \"../{name}\"");
-            (name, path)
-        } else {
-            let version = || format!("version = \"{}\"", dependency.req);
-            (
-                dependency.name.clone(),
-                path_of(&dependency.name, today).unwrap_or_else(version),
-            )
-        };
+        let name = &dependency.name;
+        let version = || format!("version = \"{}\"", dependency.req);
+        let source = path_of(name, today).unwrap_or_else(version);
         writeln!(
             text,
             "[{}{table}.{}]\npackage = \"{name}\"\n{source}\ndefault-features = {}\nfeatures = {}",

@@ -77,10 +77,6 @@ where
                     Err(Answer::IdReused)
                 }
                 Some(receipt) => Ok((receipt.decision(), Some(receipt.meta.version))),
-                // Only a leader can tell whether it knows all recent IDs.
-                None if term.is_none() && request.may_be_retry => {
-                    Err(Answer::Retry("this member does not lead".to_owned()))
-                }
                 None => {
                     Receipt::check_unused(
                         tx,

@@ -90,6 +90,10 @@ impl Receipt {
             oldest.offset == 0 || oldest.meta.version.get() <= request.since.saturating_add(1);
         match (evicted.past_of(id.as_str(), tx.now()), request.may_be_retry) {
             (Past::Used, true) => Err(Answer::AlreadyRun),
+            // A member that has stopped leading has dropped its memory, which says nothing about the leader's.
+            (Past::Unknown, true) if leadership.0.is_none() => {
+                Err(Answer::Retry("this member does not lead".to_owned()))
+            }
             (Past::Unknown, true) => Err(Answer::Unprotected),
             // The caller has taken a retry for a new ID. It may run release 0.2.14, which knows only this answer.
             (Past::Used, false) => Err(Answer::Forgotten),

@@ -28,7 +28,8 @@ impl Stalled {
         if store.stats().quota.is_some() {
             let small = |capacity| watch_of(scope).with_capacity(capacity).limited_in_bytes();
             let watch = capacity.map_or_else(|| watch_of(scope), small);
-            self.watches.push(store.watch(watch));
+            // An installed state would end it like a lost buffer.
+            self.watches.push(store.watch(watch.with_merged_batches()));
         }
     }
 

@@ -274,7 +274,7 @@ impl World {
                 if store
                     .stats()
                     .state_bytes
-                    .is_some_and(|bytes| bytes != Size::of(&view).bytes)
+                    .is_some_and(|bytes| bytes != Size::of(&store.partial_view()).bytes)
                 {
                     self.report.note(format!(
                         "member {at} has a wrong size at {}",

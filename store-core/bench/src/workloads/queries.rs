@@ -44,6 +44,7 @@ schema! { struct Tables { Job } }
 enum Reading {
     Count,
     Find,
+    First(usize),
     /// The first page of 50.
     Page,
 }
@@ -78,7 +79,7 @@ fn job(id: u64, jobs: u64) -> Job {
 type Case = (&'static str, Reading, Query<Job>, String);
 
 fn cases(jobs: u64) -> [Case; 8] {
-    use Reading::{Count, Find, Page};
+    use Reading::{Count, Find, First, Page};
     let labels = |[first, second]: [(&str, &str); 2]| {
         let label = |(key, value)| Job::BY_LABELS.with(key).with(value).all();
         let sql = format!(
@@ -107,8 +108,8 @@ fn cases(jobs: u64) -> [Case; 8] {
         ),
         (
             "find the first of them",
-            Find,
-            waiting.limit(1),
+            First(1),
+            waiting,
             first(waiting_sql, "id", 1),
         ),
         (
@@ -143,8 +144,8 @@ fn cases(jobs: u64) -> [Case; 8] {
         ),
         (
             "find its newest 50",
-            Find,
-            tenant.rev().limit(50),
+            First(50),
+            tenant.rev(),
             first("job WHERE tenant = 't0'", "created DESC", 50),
         ),
     ]
@@ -229,6 +230,9 @@ fn compare_cases(jobs: u64, view: &Snapshot<Tables>, db: &Connection) -> Result<
             Ok(match reading {
                 Reading::Count => view.count(query.clone()),
                 Reading::Find => view.find(query.clone()).map(black_box).count(),
+                Reading::First(limit) => {
+                    view.find(query.clone().limit(limit)).map(black_box).count()
+                }
                 Reading::Page => view.page_after(query.clone(), 50, None)?.objects.len(),
             })
         };

@@ -3,6 +3,8 @@
 use std::io;
 use std::time::{Duration, SystemTime};
 
+use crate::version::Version;
+
 /// The upper bounds of the buckets of flush times, in microseconds.
 const BOUNDS: [u64; 9] = [
     250, 1_000, 2_500, 10_000, 25_000, 100_000, 500_000, 1_000_000, 5_000_000,
@@ -27,6 +29,13 @@ pub struct LogStats {
     pub checkpoint_error: Option<String>,
     /// Number of transactions that the log has written again, because a failover of its database had lost them.
     pub repaired_versions: u64,
+    /// Whether the log allows no election and no linearizable read until an operator resumes it. Only a log in a database halts.
+    pub is_halted: bool,
+    /// The version of each state that an instance has saved in the database, because the log there had lost writes.
+    pub rescued_versions: Vec<Version>,
+    /// When an epoch has last begun after a restart or a failover of the database that the previous leader has not survived. Nobody can
+    /// tell whether writes were lost then.
+    pub last_unwitnessed_epoch: Option<SystemTime>,
 }
 
 impl Default for LogStats {
@@ -43,6 +52,9 @@ impl Default for LogStats {
             failed_checkpoints: 0,
             checkpoint_error: None,
             repaired_versions: 0,
+            is_halted: false,
+            rescued_versions: Vec::new(),
+            last_unwitnessed_epoch: None,
         }
     }
 }

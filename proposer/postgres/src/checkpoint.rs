@@ -16,11 +16,17 @@ use crate::tables::row::{Cursor, PART_BYTES, incomplete, missing, signed};
 use crate::tables::seal::{Seal, random};
 use crate::tables::sql;
 
-const PURPOSE: &str = "checkpoint";
 /// The parts that one statement reads. As many again may wait for the replica.
 const PARTS_AT_ONCE: usize = 4;
 /// The rows of the log that one statement removes.
 const ROWS_AT_ONCE: u16 = 256;
+
+/// A saved state, by its table and its ID.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Saved {
+    Checkpoint(i64),
+    Rescued(i64),
+}
 
 /// The current checkpoint.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,41 +54,57 @@ impl Checkpoint {
         })
     }
 
-    /// Gives the state to the replica, and returns its position. The control thread fetches the next parts meanwhile.
+    /// Gives the state to the replica, and returns its position.
+    pub(crate) fn load(&self, shared: &Shared, replica: &Replica) -> Result<LogPosition> {
+        match self.id {
+            Some(id) => Saved::Checkpoint(id).load(self.parts, shared, replica),
+            None => Ok(replica.log_position()),
+        }
+    }
+}
+
+impl Saved {
+    /// Returns what messages call it, the purpose of its seals, and its ID.
+    const fn names(self) -> (&'static str, &'static str, i64) {
+        match self {
+            Self::Checkpoint(id) => ("the checkpoint", "checkpoint", id),
+            Self::Rescued(id) => ("the rescued state", "rescue", id),
+        }
+    }
+
+    /// Gives its `count` parts to the replica, and returns its position. The control thread fetches the next parts meanwhile.
     pub(crate) fn load(
-        &self,
+        self,
+        count: i64,
         shared: &Shared,
         replica: &Replica,
-    ) -> Result<std::result::Result<LogPosition, RestoreError>> {
-        let Some(id) = self.id else {
-            return Ok(Ok(replica.log_position()));
+    ) -> Result<LogPosition> {
+        let (name, purpose, id) = self.names();
+        let read = match self {
+            Self::Checkpoint(_) => sql::READ_PARTS,
+            Self::Rescued(_) => sql::halt::READ_RESCUE_PARTS,
         };
         let bulk = shared.bulk().clone();
         let seal = shared.seal().clone();
-        let count = self.parts;
         let (sender, parts) = mpsc::channel(PARTS_AT_ONCE);
         let fetch = async move |sender: &mpsc::Sender<_>| {
             for first in (0..count).step_by(PARTS_AT_ONCE) {
                 let end = count.min(first + signed(PARTS_AT_ONCE));
-                let rows = bulk
-                    .read(statement!(sql::READ_PARTS, id, first, end))
-                    .await?;
+                let rows = bulk.read(statement!(read, id, first, end)).await?;
                 if signed(rows.len()) != end - first {
-                    return Err(
-                        match Self::of(&bulk.read(statement!(sql::CHECKPOINT)).await?)?.id {
-                            Some(current) if current == id => {
-                                Error::damaged("a part of the checkpoint is missing")
-                            }
-                            _ => Error::unavailable(
-                                "the checkpoint was replaced while this instance was reading it",
-                            ),
-                        },
-                    );
+                    let current = Checkpoint::of(&bulk.read(statement!(sql::CHECKPOINT)).await?)?;
+                    return Err(if current.id == Some(id) {
+                        Error::damaged("a part of the checkpoint is missing")
+                    } else {
+                        Error::unavailable(format!(
+                            "{name} was replaced while this instance was reading it"
+                        ))
+                    });
                 }
                 for (part, row) in (first..).zip(rows) {
-                    let content = seal.open(PURPOSE, &[id, part], row.try_get("data")?);
-                    let content = content
-                        .map_err(|flaw| flaw.of(&format!("part {part} of the checkpoint")))?;
+                    let content = seal.open(purpose, &[id, part], row.try_get("data")?);
+                    let content =
+                        content.map_err(|flaw| flaw.of(&format!("part {part} of {name}")))?;
                     sender
                         .send(Ok(content.into_owned()))
                         .await
@@ -102,7 +124,15 @@ impl Checkpoint {
             error: None,
         };
         let restored = replica.restore(&mut from);
-        from.error.map_or(Ok(restored), Err)
+        from.error.map_or(Ok(()), Err)?;
+        restored.map_err(|error| match error {
+            // An older one is that of another server, as the next read shows.
+            RestoreError::Io(_) | RestoreError::Older { .. } => {
+                Error::unavailable(error.to_string())
+            }
+            RestoreError::Damaged { .. } => Error::damaged(error),
+            _ => Error::incompatible(format!("this instance cannot use {name}: {error}")),
+        })
     }
 }
 
@@ -131,16 +161,17 @@ impl Read for Loading {
 
 /// Writes a state in parts. `write` gets the number and the stored bytes of each. Returns the number of parts, and the size of the state.
 pub(crate) fn write_parts(
-    (seal, id): (&Seal, i64),
+    (seal, saved): (&Seal, Saved),
     save: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     write: &mut dyn FnMut(i64, Vec<u8>) -> Result,
 ) -> io::Result<(i64, i64)> {
+    let (_, purpose, id) = saved.names();
     let mut count = 0;
     let mut bytes = 0;
     let mut out = Saving {
         part: Vec::new(),
         write: &mut |content| {
-            write(count, seal.close(PURPOSE, &[id, count], content)?)?;
+            write(count, seal.close(purpose, &[id, count], content)?)?;
             (count, bytes) = (count + 1, bytes + signed(content.len()));
             Ok(())
         },
@@ -209,7 +240,7 @@ pub(crate) fn save(
     let write =
         &mut |part: i64, data: Vec<u8>| lead(statement!(sql::WRITE_PART, id, part, data)).map(drop);
     let (count, bytes) = write_parts(
-        (shared.seal(), id),
+        (shared.seal(), Saved::Checkpoint(id)),
         |out| replica.save(out).map(drop),
         write,
     )?;

@@ -4,6 +4,7 @@ mod address;
 mod dialer;
 mod keywords;
 mod link;
+mod location;
 mod login;
 mod prepared;
 mod session;
@@ -12,6 +13,7 @@ mod tls;
 
 pub(crate) use dialer::{Dialer, Reach};
 pub(crate) use link::{Answer, Connection, Listener, notice_closed};
+pub(crate) use location::Location;
 pub(crate) use login::Target;
 pub(crate) use session::Session;
 pub(crate) use statement::{Statement, statement};

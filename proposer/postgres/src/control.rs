@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use proposer::threads;
+use proposer::{DatabaseProblem, threads};
 use tokio::runtime::{self, Runtime};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout, timeout_at};
@@ -21,7 +21,7 @@ use crate::mailbox::Call;
 use crate::options::{POLL, millis};
 use crate::shared::bulk::Bulk;
 use crate::shared::{Shared, lock};
-use crate::tables::sql;
+use crate::tables::{additions, sql};
 
 const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 
@@ -121,7 +121,13 @@ async fn send_heartbeats(shared: &Shared, session: &Session) -> Infallible {
         let began = Instant::now();
         let next = match shared.send_heartbeat(session).await {
             Ok(()) => began + shared.target.options.heartbeat(),
-            Err(_) => Instant::now() + POLL.min(shared.target.options.heartbeat()),
+            Err(error) => {
+                if error.problem == DatabaseProblem::NoTables {
+                    // Somebody may have restored a dump of release 0.2.14.
+                    _ = additions::add_if_missing(&shared.target, session).await;
+                }
+                Instant::now() + POLL.min(shared.target.options.heartbeat())
+            }
         };
         _ = timeout_at(next.into(), shared.heartbeats.notified()).await;
     }
@@ -143,7 +149,7 @@ async fn keep_deadlines(shared: &Shared) -> Infallible {
     }
 }
 
-/// The leader ends the reads of frozen instances, and keeps the two tables without a log small. Each instance closes the connection that it
+/// The leader ends the reads of frozen instances, and keeps the tables of instances and of mail small. Each instance closes the connection that it
 /// rarely needs.
 async fn sweep(shared: &Shared, session: &Session) -> Infallible {
     let target = &shared.target;

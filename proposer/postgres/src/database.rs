@@ -12,7 +12,7 @@ use crate::driver::Plan;
 use crate::error::Error;
 use crate::instance::start_error;
 use crate::log::Postgres;
-use crate::options::PostgresOptions;
+use crate::options::{PostgresOptions, Resume};
 use crate::setup::{self, Origin};
 
 /// A schema in a PostgreSQL database, which holds the log of one service. Making this value connects to nothing.
@@ -57,7 +57,7 @@ impl Database {
         self.target.has_password_in_url()
     }
 
-    /// Encrypts the log, the checkpoints, the forwarded commands and the store's backups. Tables are encrypted from their creation, or
+    /// Encrypts the log, the saved states, the forwarded commands and the store's backups. Tables are encrypted from their creation, or
     /// never.
     pub fn key(mut self, key: Key) -> Self {
         self.key = Some(key);
@@ -95,7 +95,17 @@ impl Database {
         self.log(Origin::Backup(Box::new(backup)))
     }
 
-    fn log<T: Payload>(&self, origin: Origin) -> Postgres<T> {
+    /// Like [`open`](Self::open), but the start first ends a [halt](crate#halts) with the chosen state, and **fails if the log is not
+    /// halted**. A new epoch begins, and the instances that wait go on by themselves.
+    ///
+    /// If the service still exists on another server, the start halts it there, or fails if it has newer writes there. Call this from a
+    /// command that an operator runs, because only a person knows which state is wanted.
+    #[must_use = "nothing happens until a store starts the log"]
+    pub fn resume<T: Payload>(&self, choice: Resume) -> Postgres<T> {
+        self.log(Origin::Resumed(choice))
+    }
+
+    pub(crate) fn log<T: Payload>(&self, origin: Origin) -> Postgres<T> {
         let key = self.key.clone();
         Postgres::new(self.target.clone(), Plan { origin, key })
     }

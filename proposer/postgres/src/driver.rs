@@ -8,18 +8,22 @@
 //! | `append` | sends the leader's rows |
 //! | `caller` | lets a blocking caller take the place of this thread for one commit |
 //! | `compact` | decides when the leader saves a checkpoint |
+//! | `doubt` | inspects the server, repairs or halts the log, and asks the other hosts |
+//! | `resume` | ends a halt, during a start |
 
 mod append;
 pub(crate) mod caller;
 mod calls;
 mod compact;
+pub(crate) mod doubt;
+mod resume;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Instant;
 
 use proposer::erased::Replica;
-use proposer::{AbortReason, DatabaseProblem, Key};
+use proposer::{AbortReason, Key};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 use tokio_postgres::Row;
@@ -35,9 +39,8 @@ use crate::setup::{Creation, Origin, identify};
 use crate::shared::bulk::until_stop;
 use crate::shared::{Shared, lock, tail};
 use crate::state::{Action, State};
-use crate::tables::lost::LostRows;
-use crate::tables::row::{Batch, Cursor, Head, StoredRow, incomplete};
-use crate::tables::sql;
+use crate::tables::row::{Batch, Cursor, Head, StoredRow};
+use crate::tables::{additions, sql};
 
 /// A checkpoint may be replaced while a start reads it.
 const LOAD_ATTEMPTS: usize = 3;
@@ -130,23 +133,35 @@ impl Driver {
             replica: &*self.replica,
             formats: (shared.payloads.formats)(),
         };
+        let (mut resume, mut preview) = (None, None);
         match origin {
             Origin::Existing => {}
             Origin::Empty => creation.run(&self.session, None)?,
             Origin::Backup(from) => creation.run(&self.session, Some(from))?,
+            Origin::Resumed(choice) => resume = Some(choice),
+            Origin::Preview(version) => preview = Some(version),
         }
-        let (seal, _) = self.wait_for(identify(target, &self.session, key.as_ref()))?;
-        shared.seal.get_or_init(|| seal);
-        for attempts_left in (0..LOAD_ATTEMPTS).rev() {
-            match self.load_checkpoint() {
-                Err(error) if attempts_left > 0 && !error.is_fatal() => {}
-                loaded => {
-                    loaded?;
-                    break;
-                }
+        self.wait_for(async {
+            // An old primary may have booted again.
+            if shared.dialer.has_choice().await {
+                doubt::survey(&shared.dialer, None).await;
             }
+            let (seal, _) = identify(target, &self.session, key.as_ref()).await?;
+            shared.seal.get_or_init(|| seal);
+            additions::add_if_missing(target, &self.session).await
+        })?;
+        match preview.flatten() {
+            Some(version) => self.load_rescued(version)?,
+            None => self.catch_up()?,
         }
-        self.run_until_idle()?.ok_or_else(Error::stopped)?;
+        if preview.is_some() {
+            shared.end(AbortReason::Stopped);
+            return Ok(());
+        }
+        if let Some(choice) = resume {
+            self.resume(choice)?;
+            self.run_until_idle()?;
+        }
         self.is_starting = false;
         *lock(&shared.history) = tail(self.replica.log_position());
         // Its first call may take long.
@@ -159,6 +174,20 @@ impl Driver {
         // Only now, because the notifications of a busy leader would never let this instance become idle.
         control.begin();
         self.outwait(result).map(drop)
+    }
+
+    /// Gives the replica the checkpoint and the log after it.
+    fn catch_up(&mut self) -> Result {
+        for attempts_left in (0..LOAD_ATTEMPTS).rev() {
+            match self.load_checkpoint() {
+                Err(error) if attempts_left > 0 && !error.is_fatal() => {}
+                loaded => {
+                    loaded?;
+                    break;
+                }
+            }
+        }
+        self.run_until_idle()?.map(drop).ok_or_else(Error::stopped)
     }
 
     /// Does the work after a sleep until `slept_until`. Returns the time of the next work, or `None` after the end.
@@ -213,7 +242,17 @@ impl Driver {
             Action::Call(call) => self.call(call),
             Action::Read(cursor) => self.read(cursor),
             Action::List => self.wait_for(shared.send_heartbeat(&self.session)),
-            Action::Elect { seen, least } => self.elect(seen, least),
+            Action::Inspect => self.inspect(),
+            Action::Prove(server) => {
+                let result = self.wait_for(self.prove(server));
+                shared.decide(|state, now, _| state.count_proof(result, now));
+                Ok(())
+            }
+            Action::Elect {
+                seen,
+                least,
+                is_unwitnessed,
+            } => self.elect(seen, least, is_unwitnessed),
             Action::Prepare { term, needs_epoch } => self.prepare(term, needs_epoch),
             Action::Encode(row, entry) => self.appender.encode(shared, &row, entry),
             Action::Append {
@@ -234,9 +273,12 @@ impl Driver {
             Action::Repair(lost) => self.repair(&lost),
             Action::Depose(term) => {
                 let depose = statement!(sql::DEPOSE, term, shared.seal().service);
-                self.wait_for(self.session.commit(depose)).map(drop)
+                self.update_head(depose).map(drop)
             }
-            Action::ReportLoss => Err(self.went_back()),
+            Action::Halt { seen, newest } => self.halt(seen, newest),
+            Action::Rescue => self.rescue(),
+            Action::Survey => self.survey(),
+            Action::GiveUp => Err(self.give_up()),
         }
     }
 
@@ -255,17 +297,33 @@ impl Driver {
         shared.decide(|state, now, effects| state.read(batch, now, effects))
     }
 
-    fn elect(&self, seen: Head, least: i64) -> Result {
+    async fn prove(&self, server: i64) -> Result {
+        let prove = statement!(sql::PROVE, self.shared.id, server).frequent();
+        let (connection, rows) = self.session.repeat_on(prove).await?;
+        let rows = rows.inspect_err(|error| self.session.note_failed_commit(&connection, error))?;
+        if connection.take_warning() {
+            return Err(Error::unavailable(
+                "somebody has cancelled the wait for its standby",
+            ));
+        }
+        let is_same = rows.first().map(drop);
+        is_same.ok_or_else(|| Error::unavailable("the server has changed during a read"))
+    }
+
+    fn elect(&self, seen: Head, least: i64, is_unwitnessed: bool) -> Result {
         let shared = &self.shared;
-        let formats = (shared.payloads.formats)();
         let elect = statement!(
             sql::ELECT,
             seen.term,
-            shared.id,
-            formats,
             least,
+            shared.target.host_names(),
+            shared.target.schema.clone(),
+            shared.id,
+            (shared.payloads.formats)(),
             shared.seal().service,
-            seen.is_in_place
+            seen.is_in_place,
+            seen.server,
+            is_unwitnessed
         );
         let rows = self.update_head(elect)?;
         let won = match rows.first() {
@@ -276,27 +334,7 @@ impl Driver {
         Ok(())
     }
 
-    fn repair(&self, lost: &LostRows) -> Result {
-        let shared = &self.shared;
-        let answer = self.update_head(lost.statement())?;
-        let answer = answer.first().ok_or_else(incomplete)?;
-        if answer.try_get("has_other_history")? {
-            shared.decide(|state, _, _| state.note_loss());
-        } else if answer.try_get("is_written")? {
-            let rows = lost.rows.iter();
-            let versions: usize = rows.map(|row| row.transactions(shared.seal())).sum();
-            lock(&shared.log_stats).repaired_versions += versions as u64;
-            tracing::warn!(
-                "the database had lost writes after version {}; this instance has written {} rows again, up to version {}",
-                lost.base.version,
-                lost.rows.len(),
-                lost.rows.last().map_or(lost.base, |it| it.cursor).version
-            );
-        }
-        Ok(())
-    }
-
-    /// Commits an election or a repair. Both wait for the locks of all appends.
+    /// Commits a statement that waits for the locks of all appends.
     fn update_head(&self, statement: Statement) -> Result<Vec<Row>> {
         let rows = self.wait_for(self.session.commit(statement));
         rows.inspect_err(|error| {
@@ -342,19 +380,6 @@ impl Driver {
 
     fn checkpoint(&self) -> Result<Checkpoint> {
         Checkpoint::of(&self.wait_for(self.session.repeat(statement!(sql::CHECKPOINT)))?)
-    }
-
-    /// A store cannot go back, and writing its state would undo a deliberate recovery. So the instance ends, once it has made sure that the
-    /// next leader begins an epoch: a snapshot of a running machine leaves the head in place.
-    fn went_back(&self) -> Error {
-        let version = self.replica.log_position().version;
-        Error::loss(
-            DatabaseProblem::Incompatible,
-            format_args!(
-                "the database has gone back in time, and lacks writes that this instance has up to version {version}"
-            ),
-            "They last only as long as such a process. A restart continues with the state in the database",
-        )
     }
 
     /// Lets another instance lead at once, and ends everything that waits.

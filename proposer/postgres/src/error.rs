@@ -8,7 +8,7 @@ use tokio_postgres::error::{Severity, SqlState};
 
 pub(crate) type Result<T = ()> = std::result::Result<T, Error>;
 
-/// A running instance ends as soon as it finds other tables, so this step must come before all others.
+/// An instance cannot rescue its state into tables that are gone or damaged, so this step must come before all others.
 const RESCUE: &str = "Each instance that still runs may have the only copy of the newest writes, so first save its state with `backup --allow-stale`";
 const IF_MISSING: &str = "Check the host, the database and the schema, because a wrong one looks like this. If the log is lost, create it \
     from the newest backup, which gives up all later writes. Create an empty log only if the service has never existed";

@@ -104,9 +104,10 @@ impl Instance {
     }
 
     pub(crate) fn log_stats(&self) -> Option<LogStats> {
-        self.process
-            .is_current()
-            .then(|| lock(&self.shared.log_stats).clone())
+        let stats = || lock(&self.shared.log_stats).clone();
+        let mut stats = self.process.is_current().then(stats)?;
+        stats.is_halted = self.shared.look(State::is_halted);
+        Some(stats)
     }
 
     /// Checks that this instance leads, and that the caller may wait for it.

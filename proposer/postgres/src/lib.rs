@@ -1,6 +1,7 @@
 //! [`Database::password`]: Database::password
 //! [`Database::key`]: Database::key
 //! [`Database::change_key`]: Database::change_key
+//! [`Database::resume`]: Database::resume
 //! [`Postgres::compact_now`]: Postgres::compact_now
 //! [`PostgresOptions`]: PostgresOptions
 //!
@@ -27,6 +28,8 @@ mod checkpoint;
 
 mod history;
 
+mod rescue;
+
 mod setup;
 
 mod control;
@@ -44,4 +47,4 @@ pub mod probe;
 
 pub use database::Database;
 pub use log::Postgres;
-pub use options::PostgresOptions;
+pub use options::{PostgresOptions, Resume};

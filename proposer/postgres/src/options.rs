@@ -34,10 +34,19 @@ pub struct PostgresOptions {
     /// Accepts a server with `fsync = off`, as `durable_without_fsync=true` in the URL does. Set it only if your provider makes commits
     /// durable in another way. Default: false.
     pub is_durable_without_fsync: bool,
-    /// Turns on the [repair after a failover](crate#the-repair-after-a-failover): the instance keeps the rows of this time, up to 16 MiB,
-    /// and appends them again if the server has lost them. **That also undoes a deliberate recovery, unless you stop all instances
-    /// first.** From 100 ms to an hour. Default: `None`.
+    /// The window of the [repair after a failover](crate#the-repair-after-a-failover): the instance keeps the rows of this time, up to
+    /// 16 MiB, and appends them again if a promoted standby lacks them. With `None`, each loss [halts the log](crate#halts). From 100 ms to
+    /// an hour. Default: 60 s.
     pub repair_window: Option<Duration>,
+}
+
+/// The state with which a [halted log](crate#halts) goes on. See [`Database::resume`](crate::Database::resume).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resume {
+    /// The rescued state with the greatest version. It has the writes that the database has lost.
+    Rescued,
+    /// The state of the log in the database. Choose it after a deliberate recovery, or for a copy to which the service moves.
+    Database,
 }
 
 impl Default for PostgresOptions {
@@ -49,7 +58,7 @@ impl Default for PostgresOptions {
             compaction: CompactionLimit::Adaptive,
             name: whoami::hostname().unwrap_or_else(|_| "unnamed".to_owned()),
             is_durable_without_fsync: false,
-            repair_window: None,
+            repair_window: Some(Duration::from_mins(1)),
         }
     }
 }

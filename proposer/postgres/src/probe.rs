@@ -1,13 +1,20 @@
 //! Looks at a log without starting an instance. For `store-cli`; not a part of the stable API.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use proposer::StartError;
+use proposer::{LogPosition, Payload, StartError, Version};
 use tokio::time::sleep;
 
-use crate::connection::{Session, statement};
+use crate::connection::{Dialer, Reach, Session, Target, statement};
 use crate::database::Database;
-use crate::tables::sql;
+use crate::driver::doubt;
+use crate::error::Error;
+use crate::log::Postgres;
+use crate::rescue;
+pub use crate::rescue::Rescued;
+use crate::setup::Origin;
+use crate::tables::{additions, sql};
 
 /// An instance sends a heartbeat at least once a second.
 const HEARTBEAT_WAIT: Duration = Duration::from_secs(5);
@@ -60,4 +67,60 @@ pub fn has_instance(database: &Database, id: i64) -> Result<bool, StartError> {
         }
         Ok(false)
     })
+}
+
+/// Why a log is halted.
+#[derive(Debug)]
+pub struct Halted {
+    /// For the operator.
+    pub cause: String,
+    /// Whether the service has last run in another place.
+    pub is_elsewhere: bool,
+}
+
+/// Says why the log is halted for an instance with this URL, if it is. Also lists the rescued states, the newest last.
+///
+/// # Errors
+/// If the database is unavailable, or has no such tables.
+pub fn doubts(database: &Database) -> Result<(Option<Halted>, Vec<Rescued>), StartError> {
+    database.run(async |target| {
+        let session = session_at_service(target).await?;
+        let halt = doubt::inspect(&session, LogPosition::default())
+            .await?
+            .halt(false);
+        let rescued = Rescued::list(&session.run(statement!(sql::halt::RESCUED)).await?)?;
+        let halted = halt.map(|it| Halted {
+            cause: it.to_string(),
+            is_elsewhere: it.is_elsewhere(),
+        });
+        Ok((halted, rescued))
+    })
+}
+
+/// Returns a log whose start only loads the rescued state with this version, or else the database's, and then stops.
+#[must_use]
+pub fn preview<T: Payload>(database: &Database, rescued: Option<Version>) -> Postgres<T> {
+    database.log(Origin::Preview(rescued.map(|it| it.get().cast_signed())))
+}
+
+/// Deletes the rescued state with this version.
+///
+/// # Errors
+/// If the database is unavailable, or has no such state.
+pub fn delete_rescued(database: &Database, version: Version) -> Result<(), StartError> {
+    let version = version.get().cast_signed();
+    database.run(async |target| {
+        let delete = statement!(sql::halt::DELETE_RESCUED, version);
+        let deleted = session_at_service(target).await?.run(delete).await?.pop();
+        deleted.map(drop).ok_or_else(|| rescue::unknown(version))
+    })
+}
+
+/// Returns a session with the server that a start would choose.
+async fn session_at_service(target: &Arc<Target>) -> Result<Session, Error> {
+    let dialer = Dialer::new(target);
+    doubt::survey(&dialer, None).await;
+    let session = Session::new(&dialer, Reach::ChosenServer, None);
+    additions::add_if_missing(target, &session).await?;
+    Ok(session)
 }

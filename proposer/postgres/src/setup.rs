@@ -1,4 +1,4 @@
-//! Creates the tables, and checks those that exist. Nothing here runs after an instance has started.
+//! Creates the tables, and checks those that exist.
 
 use std::io::{BufReader, Read};
 use std::sync::Arc;
@@ -7,9 +7,10 @@ use proposer::erased::Replica;
 use proposer::{DatabaseProblem, Key, Release, backup};
 use tokio::runtime::Runtime;
 
-use crate::checkpoint::write_parts;
+use crate::checkpoint::{Saved, write_parts};
 use crate::connection::{Session, Target, statement};
 use crate::error::{Error, Result};
+use crate::options::Resume;
 use crate::tables::row::incomplete;
 use crate::tables::seal::{Flaw, Seal, random};
 use crate::tables::{FORMAT, sql};
@@ -18,11 +19,14 @@ const KEY_PURPOSE: &str = "data-key";
 const EXIST: &str = "the log's tables exist already; start the service to keep their state. To go back to a backup, which gives up all \
     later writes, run `restore` beside the running service, or create the tables in another schema";
 
-/// What a start does before it reads the log.
+/// What a start does beside reading the log.
 pub(crate) enum Origin {
     Existing,
     Empty,
     Backup(Box<dyn Read + Send>),
+    Resumed(Resume),
+    /// It only loads the rescued state with this version, or else the log, and then stops.
+    Preview(Option<i64>),
 }
 
 /// The rows are encrypted with a random key, which the head keeps under the user's. So a change of that key rewrites one value.
@@ -165,10 +169,10 @@ impl Creation<'_> {
                 .map(drop)
         };
         let schema = (!has_schema).then_some(sql::CREATE_SCHEMA);
-        let tables = [sql::BEGIN_CREATION]
+        let tables = [sql::BEGIN]
             .into_iter()
             .chain(schema)
-            .chain([sql::CREATE])
+            .chain([sql::CREATE, sql::halt::ADD_TABLES])
             .try_for_each(script);
         if let Err(mut error) = tables {
             drop(connection);
@@ -197,7 +201,7 @@ impl Creation<'_> {
             let write = &mut |part: i64, data: Vec<u8>| {
                 run(statement!(sql::WRITE_FIRST_PART, id, part, data))
             };
-            let saved = write_parts((&seal, id), |out| first.save(out), write);
+            let saved = write_parts((&seal, Saved::Checkpoint(id)), |out| first.save(out), write);
             let (count, bytes) = saved
                 .map_err(|error| Error::unavailable(format!("nothing was created: {error}")))?;
             run(statement!(sql::PUBLISH_FIRST, id, count, bytes))?;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use proposer::erased::{AnyPayload, PayloadType};
-use proposer::{AbortReason, JournalOptions, LogPosition, LogStats, Tail};
+use proposer::{AbortReason, JournalOptions, LogPosition, LogStats, Tail, Version};
 use tokio::sync::{Notify, watch};
 
 use self::bulk::Bulk;
@@ -202,6 +202,9 @@ impl Shared {
 
     /// Renews the lease, and gives the list of instances to the state.
     pub(crate) async fn send_heartbeat(&self, session: &Session) -> Result {
+        if !self.look(State::may_send_heartbeat) {
+            return Ok(());
+        }
         // The lease counts from the sending, so a slow login must not shorten it.
         let connected = session.connect().await.map(drop);
         let sent = Instant::now();
@@ -219,6 +222,12 @@ impl Shared {
                 .try_into()
                 .unwrap_or(0);
             stats.last_checkpoint = listing.checkpoint_at;
+            stats.last_unwitnessed_epoch = listing.unwitnessed_at;
+            let versions = listing
+                .rescued
+                .iter()
+                .map(|it| Version::new(it.cast_unsigned()));
+            stats.rescued_versions = versions.collect();
         }
         let result = listing.as_ref().map(drop).map_err(Clone::clone);
         self.decide(|state, now, effects| state.hear(listing, sent, now, effects));

@@ -9,12 +9,15 @@
 //! | `leading` | the beginning and the end of a term |
 //! | `pipeline` | the leader's proposals and rows |
 //! | `repair` | the rows that a failover may lose |
+//! | `survivors` | the wait for other instances that may have such rows |
+//! | `doubt` | halts, and the rescue of a state |
 //! | `roster` | the other instances |
 //! | `health` | what has failed, and what ends each problem |
 //! | `polling` | how often to look for news |
 //! | `reads` | the linearizable reads that wait |
 
 mod action;
+mod doubt;
 mod following;
 mod health;
 mod leading;
@@ -23,6 +26,7 @@ mod polling;
 mod reads;
 mod repair;
 mod roster;
+mod survivors;
 #[cfg(test)]
 mod tests;
 
@@ -34,6 +38,7 @@ use proposer::erased::PayloadType;
 use proposer::{AbortReason, ClusterStats, Confirmation, LogPosition, Peer, RequestError, Term};
 
 pub(crate) use self::action::{Action, Call, Effects};
+use self::doubt::Doubt;
 use self::following::{Following, Interrupted};
 use self::health::Health;
 pub(crate) use self::health::Mail;
@@ -43,10 +48,11 @@ use self::polling::Polling;
 use self::reads::{Mark, Reads};
 use self::repair::Repair;
 use self::roster::Roster;
+use self::survivors::Survivors;
 use crate::error::{Error, Result};
 use crate::options::{POLL, PostgresOptions};
 use crate::tables::listing::{Heartbeat, Listing};
-use crate::tables::row::{Batch, Cursor};
+use crate::tables::row::{Batch, Cursor, Head};
 
 const NO_LEADER: AbortReason = AbortReason::NotLeader { leader: None };
 
@@ -81,10 +87,15 @@ pub(crate) struct State {
     health: Health,
     reads: Reads,
     repair: Option<Repair>,
+    survivors: Survivors,
+    doubt: Doubt,
+    rescued_version: Option<i64>,
     /// The calls of the replica that come before any other action.
     calls: VecDeque<Call>,
     /// The reads that are answered after those calls.
     answerable: Option<Mark>,
+    /// The reads that are answered once this server has committed a write.
+    unproven: Option<(Mark, i64)>,
     /// The callers that wait for the next checkpoint.
     compactions: Vec<Compaction>,
     /// Whether the log should be read now.
@@ -117,8 +128,12 @@ impl State {
             health: Health::new(options, now),
             reads: Reads::default(),
             repair: Repair::new(options),
+            survivors: Survivors::new(options.lease),
+            doubt: Doubt::new(now + options.lease),
+            rescued_version: None,
             calls: VecDeque::new(),
             answerable: None,
+            unproven: None,
             compactions: Vec::new(),
             has_news: true,
             reads_at: now,
@@ -149,6 +164,9 @@ impl State {
             if let Some(mark) = self.answerable.take() {
                 self.answer(mark, effects);
             }
+            if let Some((_, server)) = self.unproven.filter(|_| !self.has_ended()) {
+                return Action::Prove(server);
+            }
             let action = match self.role {
                 Role::Following(_) => self.follow(applied, now, effects),
                 Role::Leading(_) => self.lead(applied, now, effects),
@@ -174,6 +192,29 @@ impl State {
                 self.read_as_leader(&batch.head, now, effects);
                 Ok(())
             }
+        }
+    }
+
+    /// Answers the reads before the mark, for which the replica has caught up with this head.
+    ///
+    /// An old primary answers reads, too. If it has synchronous standbys, a commit tells it from the current one.
+    fn confirm(&mut self, mark: Mark, head: &Head, effects: &mut Effects) {
+        // Only a proof ends the problem of a failed one.
+        if head.has_standbys && (self.reads.has_any_before(mark) || self.health.proof.is_some()) {
+            self.unproven = Some((mark, head.server));
+        } else {
+            self.health.proof = None;
+            self.answer(mark, effects);
+        }
+    }
+
+    /// Takes the result of [`Action::Prove`]. After a failure, the reads wait for the next round.
+    pub(crate) fn count_proof(&mut self, result: Result, now: Instant) {
+        let unproven = self.unproven.take();
+        self.health.proof = result.err();
+        match self.health.proof {
+            None => self.answerable = unproven.map(|(mark, _)| mark),
+            Some(_) => self.read_again(now + POLL),
         }
     }
 
@@ -203,7 +244,7 @@ impl State {
         };
         let reads_at = match interrupted {
             Interrupted::Read => now + POLL,
-            Interrupted::Repair => {
+            Interrupted::Remedy => {
                 self.health.postpone_election(now);
                 self.health.stands_at()
             }
@@ -212,15 +253,12 @@ impl State {
                 return self.health.fail_election(error, now);
             }
         };
-        if let Some(repair) = &mut self.repair {
-            repair.note_failure();
-        }
-        self.read_again(error, reads_at);
+        self.survivors.note_failure();
+        self.health.read = Some(error);
+        self.read_again(reads_at);
     }
 
-    /// Shows a problem until a read succeeds, and tries the next one at this time.
-    fn read_again(&mut self, problem: Error, time: Instant) {
-        self.health.read = Some(problem);
+    const fn read_again(&mut self, time: Instant) {
         self.has_news = true;
         self.reads_at = time;
     }
@@ -313,10 +351,12 @@ impl State {
         if let Some(repair) = &mut self.repair {
             repair.note_listing(&listing, sent);
         }
+        self.survivors.note_listing(&listing, sent);
+        self.rescued_version = listing.rescued.last().copied();
         let has_news = match &mut self.role {
             Role::Leading(leading) if listing.is_in_place && listing.term == leading.term => {
                 leading.held_until = leading.held_until.max(sent + self.options.lease);
-                false
+                listing.own_lag < 0
             }
             Role::Leading(_) => true,
             // A candidate's own heartbeat must not begin a round at once, because each round may end in another.

@@ -1,6 +1,8 @@
 //! What is stored: the tables, the statements that use them, and the bytes in their rows. `docs/formats.md` describes the format.
 
+pub(crate) mod additions;
 pub(crate) mod entry;
+pub(crate) mod findings;
 pub(crate) mod listing;
 pub(crate) mod lost;
 pub(crate) mod row;

@@ -236,6 +236,13 @@ impl PostgresServer {
         standby
     }
 
+    /// Promotes a standby, once it has streamed.
+    pub fn promote(&self) {
+        let has_streamed = |_| self.sql("select pg_last_wal_receive_lsn() is not null") == "t";
+        assert!((0..6_000).any(has_streamed), "the standby does not stream");
+        self.run("pg_ctl", &["promote"]);
+    }
+
     /// Starts pgbouncer in transaction mode, for a role with its password, with a pool of this size. Without the program, it reports a [`skip`].
     #[must_use]
     #[track_caller]

@@ -117,9 +117,26 @@ impl Proxy {
         self.shared.0.lock().unwrap().lapses += 1;
     }
 
+    /// Returns the number of open connections.
+    #[must_use]
+    pub fn connections(&self) -> usize {
+        let state = self.shared.0.lock().unwrap();
+        state
+            .sockets
+            .iter()
+            .filter(|it| it.strong_count() > 0)
+            .count()
+            / 2
+    }
+
+    /// Leads new connections to another server, as a change in the DNS does.
+    pub fn lead_to(&self, server: u16) {
+        self.shared.0.lock().unwrap().server = server;
+    }
+
     /// Closes all connections, and leads new ones to another server.
     pub fn switch_to(&self, server: u16) {
-        self.shared.0.lock().unwrap().server = server;
+        self.lead_to(server);
         self.cut();
     }
 }

@@ -14,6 +14,8 @@ use crate::terminal::{exit_with, report};
 const REST_BYTES_MAX: u64 = 2 << 30;
 const REST_PAUSE_MAX: Duration = Duration::from_secs(2);
 
+pub(crate) const TERMINAL_OUTPUT: &str = "a terminal would damage the backup; redirect the output, and give `kubectl exec` or `docker exec` no `-t`";
+
 pub(crate) fn is_stdin(path: &Path) -> bool {
     path.as_os_str() == "-"
 }

@@ -19,6 +19,8 @@ mod member_settings;
 mod service_command;
 mod store_command;
 
+#[cfg(feature = "postgres")]
+mod halt_commands;
 mod init_command;
 mod settings;
 
@@ -48,6 +50,8 @@ mod values;
 
 pub use admin::{AdminCommand, AdminServer, AdminSocket, MemberCommand, RestoreCommand};
 pub use command::DataCommand;
+#[cfg(feature = "postgres")]
+pub use halt_commands::{RescuedCommand, ResumeCommand};
 pub use init_command::InitCommand;
 #[cfg(feature = "raft")]
 #[expect(deprecated, reason = "released programs use it")]

@@ -93,7 +93,10 @@ impl StoreSettings {
         self
     }
 
-    fn start<S: Schema>(&self, log: impl Proposer<Changes<S>>) -> Result<Store<S>, StartError> {
+    pub(crate) fn start<S: Schema>(
+        &self,
+        log: impl Proposer<Changes<S>>,
+    ) -> Result<Store<S>, StartError> {
         let store = open_inspected(log, self.options.store.clone(), ON_LOAD)?;
         store.set_quota(Some(u64::from(self.flags.quota_mib) << 20));
         Ok(store)
@@ -123,9 +126,11 @@ impl FromArgMatches for StoreSettings {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let mut flags = Box::new(Flags::from_arg_matches(matches)?);
         flags.remove_empty();
+        let prefix = prefix_of(matches);
+        flags.refuse_visible_password(matches, &prefix)?;
         Ok(Self {
             flags,
-            prefix: prefix_of(matches),
+            prefix,
             options: Box::default(),
         })
     }
@@ -133,6 +138,6 @@ impl FromArgMatches for StoreSettings {
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
         self.flags.update_from_arg_matches(matches)?;
         self.flags.remove_empty();
-        Ok(())
+        self.flags.refuse_visible_password(matches, &self.prefix)
     }
 }

@@ -5,6 +5,8 @@ use std::path::Path;
 use clap::Subcommand;
 use store_core::Schema;
 
+#[cfg(feature = "postgres")]
+use crate::halt_commands::{RescuedCommand, ResumeCommand};
 use crate::init_command::InitCommand;
 use crate::service_command::ServiceCommand;
 use crate::settings::{StoreSettings, key_of};
@@ -20,6 +22,12 @@ pub enum StoreCommand {
         reason = "a comment would replace the help of the command"
     )]
     Init(InitCommand),
+    #[cfg(feature = "postgres")]
+    #[expect(missing_docs, reason = "as above")]
+    Resume(ResumeCommand),
+    #[cfg(feature = "postgres")]
+    #[expect(missing_docs, reason = "as above")]
+    Rescued(RescuedCommand),
     /// All other subcommands.
     #[command(flatten)]
     Service(ServiceCommand),
@@ -31,6 +39,10 @@ impl StoreCommand {
     pub fn run_and_exit<S: Schema>(&self, settings: &StoreSettings) -> ! {
         match self {
             Self::Init(command) => command.run_and_exit::<S>(settings),
+            #[cfg(feature = "postgres")]
+            Self::Resume(command) => command.run_and_exit::<S>(settings),
+            #[cfg(feature = "postgres")]
+            Self::Rescued(command) => command.run_and_exit::<S>(settings),
             Self::Service(ServiceCommand::Data(command)) => {
                 command::run_and_exit::<S>(command, key_of(settings))
             }

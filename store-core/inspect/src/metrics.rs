@@ -78,8 +78,11 @@ const PROBLEMS: &[Metric<usize>] = &[
     ("store_instance_problems", Gauge, "Reasons why commands through this instance fail.", |count| *count as u64),
 ];
 #[rustfmt::skip]
-const REPAIRS: &[Metric<u64>] = &[
-    ("store_repaired_versions", Counter, "Transactions that this instance has written again after a failover.", |count| *count),
+const DATABASE: &[Metric<LogStats>] = &[
+    ("store_repaired_versions", Counter, "Transactions that this instance has written again after a failover.", |of| of.repaired_versions),
+    ("store_log_halted", Gauge, "Whether the log waits for the subcommand `resume`.", |of| of.is_halted.into()),
+    ("store_rescued_states", Gauge, "States that the database keeps because its log has lost writes.", |of| of.rescued_versions.len() as u64),
+    ("store_unwitnessed_epoch_timestamp_seconds", Gauge, "When an epoch has last begun without the previous leader.", |of| of.last_unwitnessed_epoch.map_or(0, unix_seconds)),
 ];
 #[rustfmt::skip]
 const MEMBER: &[Metric<MemberStats>] = &[
@@ -193,8 +196,7 @@ impl<S: Schema> Collector for Metrics<S> {
                 .map(|(name, len)| (Some(label("table", name)), len)),
         )?;
         let log = self.store.log_stats();
-        let repaired = log.as_ref().map(|it| it.repaired_versions);
-        if let Some(log) = log {
+        if let Some(log) = log.clone() {
             encode_log(&mut out, log)?;
         }
         let cluster = self.store.cluster().map(proposer::Cluster::stats);
@@ -224,8 +226,11 @@ impl<S: Schema> Collector for Metrics<S> {
             PROBLEMS,
             instances.map(|it| (None, it.problems().len())),
         )?;
-        let repaired = instances.and(repaired);
-        encode(&mut out, REPAIRS, repaired.map(|count| (None, count)))?;
+        encode(
+            &mut out,
+            DATABASE,
+            instances.and(log).map(|log| (None, log)),
+        )?;
         if let Some(commands) = &self.commands {
             encode_commands(&mut out, &commands.read())?;
         }

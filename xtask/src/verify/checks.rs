@@ -234,9 +234,14 @@ fn clients() -> Result<Check> {
 /// Returns the tests that provoke one fault each, such as those of the fence.
 pub(super) fn postgres_cases() -> Result<Check> {
     let commands = [
-        tests(DEBUG, "--lib", "state::tests:: prepared::tests::"),
+        tests(
+            DEBUG,
+            "--lib",
+            "state::tests:: prepared::tests:: address::tests::",
+        ),
         tests(DEBUG, "--test postgres", "fence:: going_back::"),
         tests(DEBUG, "--test postgres", "repair::"),
+        tests(DEBUG, "--test postgres", "halts:: copies:: old_primary::"),
         tests(DEBUG, "--test postgres", "operations::"),
     ];
     let commands: Vec<_> = commands.into_iter().collect::<Result<_>>()?;

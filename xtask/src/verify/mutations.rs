@@ -58,7 +58,7 @@ enum Simulation {
     Updates,
     /// Single tests of streams, watches and new members.
     Tests,
-    /// The fence of the log in `PostgreSQL`, and its rules for servers, progress, health and the repair.
+    /// The fence of the log in `PostgreSQL`, and its rules for servers, progress, health, the repair and halts.
     Postgres,
     /// Power losses, without one flush at a time.
     Flushes,

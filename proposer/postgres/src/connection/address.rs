@@ -8,7 +8,8 @@ use tokio_postgres::Config;
 use tokio_postgres::config::Host::Tcp;
 
 use crate::connection::keywords::{Settings, malformed, split};
-use crate::connection::tls::Tls;
+use crate::connection::location::Location;
+use crate::connection::tls::{Route, Tls};
 use crate::error::{Error, Result, with_causes};
 
 /// A gateway forgets an idle connection after minutes, and the system's first keepalive comes after two hours.
@@ -20,7 +21,8 @@ const DEFAULTS: [(&str, &str); 4] = [
 ];
 
 /// Settings of libpq, with the values that allow what the log does anyway.
-const HARMLESS: [(&str, &[&str]); 8] = [
+const HARMLESS: [(&str, &[&str]); 9] = [
+    ("load_balance_hosts", &["disable"]),
     ("target_session_attrs", &["any", "read-write", "primary"]),
     ("gssencmode", &["disable", "prefer"]),
     ("gssdelegation", &["0"]),
@@ -34,10 +36,31 @@ const HARMLESS: [(&str, &[&str]); 8] = [
     ("ssl_min_protocol_version", &["TLSv1", "TLSv1.1", "TLSv1.2"]),
 ];
 
+/// The settings that the client takes as they are.
+const PASSED: [&str; 15] = [
+    "application_name",
+    "channel_binding",
+    "connect_timeout",
+    "dbname",
+    "host",
+    "hostaddr",
+    "keepalives",
+    "keepalives_idle",
+    "keepalives_interval",
+    "options",
+    "password",
+    "port",
+    "sslnegotiation",
+    "tcp_user_timeout",
+    "user",
+];
+
 #[derive(Clone)]
 pub(crate) struct Address {
     /// In the order of the URL.
     pub(crate) hosts: Vec<Host>,
+    /// Those from which the hosts were made.
+    settings: Settings,
     pub(crate) tls: Tls,
     /// Whether a pooler lends connections by the transaction, so that `LISTEN` does not work.
     pub(crate) is_pooled: bool,
@@ -48,7 +71,7 @@ pub(crate) struct Address {
 pub(crate) struct Host {
     /// For messages.
     pub(crate) name: String,
-    pub(crate) is_socket: bool,
+    pub(crate) route: Route,
     pub(crate) config: Config,
 }
 
@@ -68,7 +91,7 @@ impl Host {
 impl Address {
     pub(crate) fn parse(url: &str) -> Result<Self> {
         let mut settings = split(url.trim())?;
-        let tls = Tls::new(&mut |key| settings.remove(key).filter(|it| !it.is_empty()))?;
+        let tls = Tls::new(&mut settings)?;
         let mut choose = |key: &str, allowed: &[&str]| match settings.remove(key) {
             Some(value) if !allowed.contains(&&*value) => Err(Error::settings(format!(
                 "`{key}` must be one of: {}",
@@ -83,10 +106,13 @@ impl Address {
             |key| choose(key, &["true", "false"]).map(|it| it.as_deref() == Some("true"));
         let is_pooled = is_set("pgbouncer")?;
         let is_durable_without_fsync = is_set("durable_without_fsync")?;
-        if let Some(count) = settings.remove("keepalives_count").filter(|it| it != "0") {
+        let count = settings.remove("keepalives_count");
+        let fallback_name = settings.remove("fallback_application_name");
+        check_keywords(&settings, url)?;
+        if let Some(count) = count.filter(|it| it != "0") {
             settings.insert("keepalives_retries".to_owned(), count);
         }
-        if let Some(name) = settings.remove("fallback_application_name") {
+        if let Some(name) = fallback_name {
             settings
                 .entry("application_name".to_owned())
                 .or_insert(name);
@@ -97,11 +123,57 @@ impl Address {
                 .or_insert_with(|| value.to_owned());
         }
         Ok(Self {
-            hosts: hosts(settings)?,
+            hosts: hosts(settings.clone())?,
+            settings,
             tls,
             is_pooled,
             is_durable_without_fsync,
         })
+    }
+
+    /// Returns the same settings for another database.
+    pub(crate) fn at(&self, location: &Location) -> Result<Self> {
+        let servers = location.hosts.iter().filter_map(|it| it.rsplit_once(':'));
+        let (names, ports): (Vec<_>, Vec<_>) = servers.unzip();
+        let mut settings = self.settings.clone();
+        settings.remove("hostaddr");
+        settings.insert("host".to_owned(), names.join(","));
+        settings.insert("port".to_owned(), ports.join(","));
+        settings.insert("dbname".to_owned(), location.database.clone());
+        Ok(Self {
+            hosts: hosts(settings)?,
+            ..self.clone()
+        })
+    }
+}
+
+/// An unknown keyword after a password may be the rest of that password, so the error then leaves it out.
+fn check_keywords(settings: &Settings, url: &str) -> Result {
+    let Some(key) = settings.keys().find(|it| !PASSED.contains(&it.as_str())) else {
+        return Ok(());
+    };
+    let may_be_secret = url
+        .split_once("password")
+        .is_some_and(|(_, rest)| rest.contains(key));
+    Err(Error::settings(if may_be_secret {
+        "the log does not support a parameter after `password`; remove it, or escape the special characters of the password".to_owned()
+    } else {
+        format!("the log does not support the parameter `{key}`; remove it")
+    }))
+}
+
+fn route(name: &str, address: &str) -> Route {
+    match if address.is_empty() { name } else { address } {
+        place if place.starts_with('/') => Route::Socket,
+        place if place.eq_ignore_ascii_case("localhost") => Route::Loopback,
+        place
+            if place
+                .parse()
+                .is_ok_and(|it: IpAddr| it.to_canonical().is_loopback()) =>
+        {
+            Route::Loopback
+        }
+        _ => Route::Remote,
     }
 }
 
@@ -132,7 +204,7 @@ fn hosts(mut settings: Settings) -> Result<Vec<Host>> {
         let config = config.map_err(|error| Error::settings(with_causes(&error)))?;
         Ok(Host {
             name: format!("{name}:{port}"),
-            is_socket: name.starts_with('/') && address.is_empty(),
+            route: route(name, address),
             config,
         })
     };
@@ -176,6 +248,29 @@ mod tests {
     }
 
     #[test]
+    fn only_a_host_on_this_machine_may_fall_back_to_plain_text() {
+        for (url, may_be_plain) in [
+            ("postgres://db.example/db", false),
+            ("postgres://192.0.2.1/db", false),
+            ("postgres://localhost.example/db", false),
+            ("postgres://localhost/db?hostaddr=192.0.2.1", false),
+            ("postgres://localhost/db?sslnegotiation=direct", false),
+            ("postgres://localhost/db?sslrootcert=ca.crt", false),
+            ("postgres://db.example/db?sslmode=prefer", true),
+            ("postgres://db.example/db?hostaddr=127.0.0.1", true),
+            ("postgres://LocalHost/db", true),
+            ("postgres://127.8.0.1/db", true),
+            ("postgres://[::1]/db", true),
+            ("host=/run/pg options=-csearch_path=a", true),
+        ] {
+            let address = Address::parse(url).unwrap();
+            let attempts = address.tls.attempts(address.hosts[0].route);
+            let is_strict = attempts == [tokio_postgres::config::SslMode::Require];
+            assert_eq!(!is_strict, may_be_plain, "{url}");
+        }
+    }
+
+    #[test]
     fn a_login_keeps_each_character() {
         for url in [
             r"postgres://me@corp:a%2Fb'\ ?:%40@host/my%20db",
@@ -215,6 +310,22 @@ mod tests {
             ("host=a password='secret", "closing quote"),
             ("host=a password=my secret", "not KEY=VALUE"),
             ("user=u password=secret", "no host"),
+            ("host=a dbname= password=secret", "is empty"),
+            ("host= password=secret", "is empty"),
+            ("host=a options= password=secret", "is empty"),
+            ("host=a;user=u;password=secret", "is empty"),
+            ("host=a password=my secret=1", "after `password`"),
+            ("postgres://a/db?password=my&secret=1", "after `password`"),
+            (
+                "postgres://a/db?sslrootcert=a;password=secret",
+                "out of place",
+            ),
+            ("postgres://a/db?load_balance_hosts=random", "disable"),
+            ("postgres://a/db?sslcrl=", "`sslcrl`"),
+            (
+                "postgres://a/db?sslnegotiation=direct&sslmode=prefer",
+                "stronger",
+            ),
             ("postgres://a/db?client_encoding=secret", "UTF8"),
             ("postgres://u:secret/secret@a/db", "out of place"),
             ("postgres://a?user=me@corp&password=secret", "out of place"),

@@ -2,24 +2,27 @@
 //!
 //! Invariant: a connection is used only while its generation is the current one. Leaving a server, or finding another, begins the next.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use proposer::DatabaseProblem;
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, sleep_until};
 
 use crate::connection::address::Host;
 use crate::connection::link::{Connection, Listener};
-use crate::connection::login::{Target, within};
+use crate::connection::login::{Password, Target, within};
 use crate::error::{Error, Origin, Result};
 use crate::options::POLL;
 
 /// A host by its place in the URL, and one of its addresses.
-type Address = (usize, Option<IpAddr>);
+pub(crate) type Address = (usize, Option<IpAddr>);
 
 /// Whether a connection may look for another server.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,6 +36,8 @@ pub(crate) enum Reach {
 pub(crate) struct Dialer {
     pub(crate) target: Arc<Target>,
     choice: Mutex<Choice>,
+    /// It changes with the generation.
+    moved: watch::Sender<()>,
     /// Held during a search, and during a login at the chosen server.
     searches: tokio::sync::Mutex<Backoff>,
     logins: tokio::sync::Mutex<Backoff>,
@@ -59,6 +64,7 @@ impl Dialer {
         Arc::new(Self {
             target: Arc::clone(target),
             choice: Mutex::default(),
+            moved: watch::Sender::new(()),
             searches: tokio::sync::Mutex::default(),
             logins: tokio::sync::Mutex::default(),
         })
@@ -83,6 +89,7 @@ impl Dialer {
         if choice.generation == generation {
             choice.generation += 1;
             choice.is_left = true;
+            self.moved.send_replace(());
         }
     }
 
@@ -98,28 +105,48 @@ impl Dialer {
             let is_chosen =
                 reach == Reach::ChosenServer && !choice.is_left && choice.failure.is_none();
             let (address, _) = choice.last.filter(|_| is_chosen)?;
-            Some((address, choice.generation))
+            Some((address, choice.generation, self.moved.subscribe()))
         };
-        let (address, generation) = if let Some(chosen) = chosen() {
-            chosen
-        } else {
-            let mut backoff = self.searches.lock().await;
-            let Some(chosen) = chosen() else {
-                backoff.wait(arrived).await?;
-                let found = self.search(listener).await;
-                self.choice().failure = found.as_ref().err().cloned();
-                return backoff.note(found, &self.target);
+        loop {
+            let (address, generation, mut moved) = if let Some(chosen) = chosen() {
+                chosen
+            } else {
+                let mut backoff = self.searches.lock().await;
+                let Some(chosen) = chosen() else {
+                    backoff.wait(arrived).await?;
+                    let found = self.search(listener).await;
+                    self.choice().failure = found.as_ref().err().cloned();
+                    return backoff.note(found, &self.target);
+                };
+                chosen
             };
-            chosen
-        };
+            // A login at a dead machine would outlast the time that the other instances wait for this one.
+            tokio::select! {
+                biased;
+                result = self.join(address, generation, listener, arrived) => return result,
+                _ = moved.changed() => {}
+            }
+        }
+    }
+
+    /// Logs in at the chosen server.
+    async fn join(
+        &self,
+        address: Address,
+        generation: u64,
+        listener: Option<&Listener>,
+        arrived: Instant,
+    ) -> Result<Connection> {
         let mut backoff = self.logins.lock().await;
         backoff.wait(arrived).await?;
-        let result = self.log_in(address, listener).await;
+        let result = match self.target.password().await {
+            Ok(password) => self.log_in(address, &password, listener).await,
+            Err(error) => Err(error),
+        };
         if result.as_ref().is_err_and(Error::calls_for_another_server) {
             self.leave(generation);
         }
-        let result = backoff.note(result, &self.target);
-        let mut connection = result?;
+        let mut connection = backoff.note(result, &self.target)?;
         // Another connection may have left this server meanwhile.
         connection.generation = generation;
         if self.is_current(&connection) {
@@ -128,12 +155,52 @@ impl Dialer {
         Ok(connection)
     }
 
-    async fn log_in(&self, (host, ip): Address, listener: Option<&Listener>) -> Result<Connection> {
-        within(
-            self.target.login_time(host),
-            self.target.log_in(host, ip, listener),
-        )
-        .await
+    async fn log_in(
+        &self,
+        (host, ip): Address,
+        password: &Password,
+        listener: Option<&Listener>,
+    ) -> Result<Connection> {
+        let login = self.target.log_in(host, ip, password, listener);
+        within(self.target.login_time(host), login).await
+    }
+
+    /// Logs in at all addresses at once, and asks each server that takes writes. Returns the answers that arrive within the limit. That of
+    /// the last server comes first, unless it was left.
+    pub(crate) async fn ask_all<T>(
+        &self,
+        limit: Duration,
+        ask: impl AsyncFn(&Connection) -> Result<T>,
+    ) -> Vec<(Address, Connection, T)> {
+        let Ok(password) = self.target.password().await else {
+            return Vec::new();
+        };
+        let attempt = async |address| {
+            let answer = async {
+                let connection = self.log_in(address, &password, None).await?;
+                let answer = ask(&connection).await?;
+                Ok((address, connection, answer))
+            };
+            within(limit, answer).await.ok()
+        };
+        let (addresses, _) = self.addresses().await;
+        let answers = join_all(addresses.into_iter().map(attempt)).await;
+        answers.into_iter().flatten().collect()
+    }
+
+    /// Makes all connections go to the server with the greatest rank, among those that answer within the time of one attempt.
+    pub(crate) async fn choose_best<R: Ord>(&self, rank: impl AsyncFn(&Connection) -> Result<R>) {
+        let answers = self.ask_all(self.target.options.attempt(), rank).await;
+        let best = answers.into_iter().min_by(|one, other| other.2.cmp(&one.2));
+        if let Some((address, mut connection, _)) = best {
+            self.choose(address, &mut connection);
+            self.choice().failure = None;
+        }
+    }
+
+    /// Whether the URL leads to more than one address.
+    pub(crate) async fn has_choice(&self) -> bool {
+        self.addresses().await.0.len() > 1
     }
 
     fn choose(&self, address: Address, connection: &mut Connection) {
@@ -142,6 +209,7 @@ impl Dialer {
         let former = choice.last.replace(server);
         if former != Some(server) {
             choice.generation += 1;
+            self.moved.send_replace(());
         }
         // A silent server must not hold up a statement for a whole timeout, because the others wait only a lease for the last leader.
         if former.is_some_and(|(_, start)| start != connection.server_start) {
@@ -153,31 +221,42 @@ impl Dialer {
         connection.generation = choice.generation;
     }
 
-    /// Tries each address. A silent one holds up the next only for one attempt's time, and meanwhile the earlier ones are tried again.
+    /// Tries each address. A silent one holds up the next only for one attempt's time.
+    ///
+    /// A name may move while a login hangs. So with each heartbeat, it looks the hosts up, and tries each address again that is due.
     async fn search(&self, listener: Option<&Listener>) -> Result<Connection> {
         let options = &self.target.options;
+        let password = &self.target.password().await?;
         let (addresses, mut failures) = self.addresses().await;
-        let attempt = async |address: Address, pause: Option<Duration>| {
-            if let Some(pause) = pause {
-                sleep(pause).await;
-            }
-            (address, pause, self.log_in(address, listener).await)
+        let attempt = async |address, is_first| {
+            (
+                address,
+                is_first,
+                self.log_in(address, password, listener).await,
+            )
         };
+        let look_up = async || {
+            sleep(options.heartbeat().max(POLL)).await;
+            self.addresses().await.0
+        };
+        let mut lookup = Box::pin(look_up());
         let mut attempts = FuturesUnordered::new();
         let mut untried = addresses.into_iter();
         let mut first_attempts = 0;
         let mut next_start = Instant::now();
+        let mut banned_until = HashMap::new();
         while first_attempts + untried.len() > 0 {
             tokio::select! {
                 biased;
-                Some((address, pause, result)) = attempts.next() => match result {
+                Some((address, is_first, result)) = attempts.next() => match result {
                     Ok(mut connection) => {
                         self.choose(address, &mut connection);
                         return Ok(connection);
                     }
                     Err(error) => {
-                        attempts.push(attempt(address, Some(longest_pause(&error, &self.target))));
-                        if pause.is_none() {
+                        let pause = longest_pause(&error, &self.target).saturating_sub(options.heartbeat());
+                        banned_until.insert(address, Instant::now() + pause);
+                        if is_first {
                             first_attempts -= 1;
                             next_start = Instant::now();
                             failures.push((address.0, error));
@@ -185,9 +264,15 @@ impl Dialer {
                     }
                 },
                 () = until(next_start), if untried.len() > 0 => {
-                    attempts.extend(untried.next().map(|address| attempt(address, None)));
+                    attempts.extend(untried.next().map(|address| attempt(address, true)));
                     first_attempts += 1;
                     next_start = Instant::now() + options.attempt();
+                }
+                mut found = &mut lookup => {
+                    found.retain(|it| !untried.as_slice().contains(it));
+                    found.retain(|it| banned_until.get(it).is_none_or(|end| *end <= Instant::now()));
+                    attempts.extend(found.into_iter().map(|address| attempt(address, false)));
+                    lookup.set(look_up());
                 }
             }
         }
@@ -205,7 +290,7 @@ impl Dialer {
         let lookups = self.target.hosts().iter().enumerate().map(lookup);
         let mut addresses = Vec::new();
         let mut failures = Vec::new();
-        for (host, found) in futures_util::future::join_all(lookups).await {
+        for (host, found) in join_all(lookups).await {
             match found {
                 Ok(found) => addresses.extend(found.into_iter().map(|ip| (host, ip))),
                 Err(error) => failures.push((host, error)),

@@ -29,6 +29,12 @@ fn is_keyword(key: &str) -> bool {
     !key.is_empty() && key.bytes().all(|it| it.is_ascii_alphabetic() || it == b'_')
 }
 
+/// Whether a value without quotes or escapes has swallowed a further setting. Messages show most values, and that may be the password.
+fn has_setting(key: &str, value: &str) -> bool {
+    let may_have_sign = key == "password" || (key == "options" && value.starts_with('-'));
+    value.contains('=') && !may_have_sign
+}
+
 pub(super) fn split(text: &str) -> Result<Settings> {
     let rest = text.strip_prefix("postgres://");
     match rest.or_else(|| text.strip_prefix("postgresql://")) {
@@ -61,6 +67,11 @@ fn split_pairs(mut text: &str) -> Result<Settings> {
                 None if quoted.is_some() => return Err(flaw("a value lacks its closing quote")),
                 _ => break,
             }
+        }
+        if quoted.is_none() && has_setting(key, &value) {
+            return Err(flaw(
+                "a value is empty, no space follows it, or it has a = without quotes",
+            ));
         }
         settings.insert(key.to_owned(), value);
         text = characters.as_str();
@@ -111,6 +122,9 @@ fn split_url(rest: &str) -> Result<Settings> {
         let pair = parameter.split_once('=');
         let pair = pair.filter(|(key, _)| is_keyword(key));
         let (key, value) = pair.ok_or_else(|| malformed("a parameter is not KEY=VALUE"))?;
+        if has_setting(key, value) {
+            return Err(malformed("a = is out of place"));
+        }
         // libpq reads this parameter of JDBC.
         let (key, value) = match (key, value) {
             ("ssl", "true") => ("sslmode", "require"),

@@ -46,6 +46,8 @@ pub(crate) struct Connection {
     is_retired: AtomicBool,
     /// When its login has ended.
     pub(crate) opened: Instant,
+    /// The host of the URL, as `HOST:PORT`.
+    pub(crate) host: String,
     /// It tells servers apart.
     pub(super) server_start: SystemTime,
     /// See [`Dialer`](super::Dialer).
@@ -87,6 +89,7 @@ impl Connection {
             task: task.abort_handle(),
             is_retired: AtomicBool::new(false),
             opened: Instant::now(),
+            host: String::new(),
             server_start: SystemTime::UNIX_EPOCH,
             generation: 0,
         }

@@ -7,13 +7,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant, SystemTime};
 
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
+use tokio_postgres::Config;
 use tokio_postgres::config::SslMode;
 
 use crate::connection::address::{Address, Host};
 use crate::connection::link::{Connection, Listener};
+use crate::connection::location::Location;
 use crate::connection::prepared::MayPrepare;
 use crate::connection::statement::statement;
+use crate::connection::tls::Handshake;
 use crate::error::{Error, Result};
 use crate::options::PostgresOptions;
 
@@ -28,7 +32,10 @@ const SETTINGS: &str = "select current_setting('server_version_num')::int8 as ve
 /// Without it, each statement that is given up while it waits for a lock would leave a process in the server. It cancels no commit.
 const NOTICE_CLOSE: &str = "set client_connection_check_interval = '1s'";
 
-pub(crate) type Password = Arc<dyn Fn() -> io::Result<String> + Send + Sync>;
+type PasswordSource = Arc<dyn Fn() -> io::Result<String> + Send + Sync>;
+
+/// The answer of the program's callback, if it has one.
+pub(super) struct Password(Option<String>);
 
 /// Everything that a connection needs.
 #[derive(Clone)]
@@ -36,7 +43,7 @@ pub(crate) struct Target {
     address: Address,
     pub(crate) schema: String,
     pub(crate) quoted_schema: String,
-    pub(crate) password: Option<Password>,
+    pub(crate) password: Option<PasswordSource>,
     pub(crate) password_advice: Option<String>,
     pub(crate) options: PostgresOptions,
     may_prepare: MayPrepare,
@@ -46,6 +53,10 @@ pub(crate) struct Target {
 pub(super) async fn within<T>(limit: Duration, work: impl Future<Output = Result<T>>) -> Result<T> {
     let result = timeout(limit, work).await;
     result.unwrap_or_else(|_| Err(Error::timeout(limit)))
+}
+
+fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 impl Target {
@@ -63,12 +74,27 @@ impl Target {
             may_prepare: MayPrepare(Arc::new((!address.is_pooled).into())),
             address,
             schema: schema.to_owned(),
-            quoted_schema: format!("\"{}\"", schema.replace('"', "\"\"")),
+            quoted_schema: quoted(schema),
             password: None,
             password_advice: None,
             options: PostgresOptions::default(),
             has_warned_of_plain_text: Arc::default(),
         })
+    }
+
+    /// Returns the same login for a log in another place.
+    pub(crate) fn at(&self, location: &Location) -> Result<Self> {
+        Ok(Self {
+            address: self.address.at(location)?,
+            schema: location.schema.clone(),
+            quoted_schema: quoted(&location.schema),
+            ..self.clone()
+        })
+    }
+
+    /// Returns each host as `HOST:PORT`.
+    pub(crate) fn host_names(&self) -> Vec<String> {
+        self.hosts().iter().map(|it| it.name.clone()).collect()
     }
 
     pub(crate) fn has_password_in_url(&self) -> bool {
@@ -83,8 +109,7 @@ impl Target {
         let database = database.map_or("the role's database".to_owned(), |it| {
             format!("database {it:?}")
         });
-        let names: Vec<_> = hosts.iter().map(|host| &*host.name).collect();
-        let names = names.join(",");
+        let names = self.host_names().join(",");
         format!("schema {:?} of {database} at {names}", self.schema)
     }
 
@@ -123,11 +148,27 @@ impl Target {
         own.copied().unwrap_or(self.options.timeout)
     }
 
+    /// Asks the program's callback.
+    pub(super) async fn password(&self) -> Result<Password> {
+        let Some(source) = self.password.clone() else {
+            return Ok(Password(None));
+        };
+        let answer = timeout(self.options.timeout, spawn_blocking(move || source())).await;
+        let answer = answer.map(|it| it.map_err(io::Error::other).flatten());
+        match answer.map_err(io::Error::from).flatten() {
+            Ok(password) => Ok(Password(Some(password))),
+            Err(error) => Err(Error::unavailable(format!(
+                "cannot get the password: {error}"
+            ))),
+        }
+    }
+
     /// The caller sets the deadline.
     pub(super) async fn log_in(
         &self,
         host: usize,
         address: Option<IpAddr>,
+        password: &Password,
         listener: Option<&Listener>,
     ) -> Result<Connection> {
         let host = &self.hosts()[host];
@@ -135,16 +176,16 @@ impl Target {
         if let Some(address) = address {
             config.hostaddr(address);
         }
-        if let Some(source) = self.password.clone() {
-            let password = tokio::task::spawn_blocking(move || source()).await;
-            let password = password.map_err(io::Error::other).flatten();
-            config.password(password.map_err(|error| {
-                Error::unavailable(format!("cannot get the password: {error}"))
-            })?);
+        if let Password(Some(password)) = password {
+            config.password(password);
         }
+        let handshake = Handshake::default();
         let mut first_error = None;
-        for &attempt in self.address.tls.attempts(host.is_socket) {
-            let tls = self.address.tls.connector(attempt)?;
+        for &attempt in self.address.tls.attempts(host.route) {
+            let tls = self
+                .address
+                .tls
+                .connector(host.route, attempt, &handshake)?;
             match config.ssl_mode(attempt).connect(tls).await {
                 Ok((client, socket)) => {
                     let mut connection = Connection::new(
@@ -154,6 +195,7 @@ impl Target {
                         &self.may_prepare,
                         listener,
                     );
+                    connection.host.clone_from(&host.name);
                     connection.server_start = self.check_settings(&connection).await?;
                     // Servers on some systems lack it.
                     _ = connection.run_script(NOTICE_CLOSE).await;
@@ -172,18 +214,33 @@ impl Target {
             }
         }
         let error = first_error.expect("each mode has an attempt");
-        // The client has no type for a missing password, but it is neither the server's error nor the network's.
-        let is_own =
-            error.as_db_error().is_none() && error.source().is_some_and(|it| !it.is::<io::Error>());
+        let advice = self.advice(&error, host, &config, &handshake);
         let mut error = Error::from(error);
-        if let Some(advice) = self
-            .password_advice
-            .as_ref()
-            .filter(|_| is_own && config.get_password().is_none())
-        {
+        if let Some(advice) = advice {
             error.what = format!("{error}. {advice}");
         }
         Err(error)
+    }
+
+    /// The client has no types for its own errors, but they are neither the server's nor the network's.
+    fn advice(
+        &self,
+        error: &tokio_postgres::Error,
+        host: &Host,
+        config: &Config,
+        handshake: &Handshake,
+    ) -> Option<&str> {
+        let cause = error.source().filter(|_| error.as_db_error().is_none())?;
+        let of_network = cause.downcast_ref::<io::Error>();
+        let is_of_tls = of_network
+            .and_then(io::Error::get_ref)
+            .is_some_and(|it| it.is::<rustls::Error>());
+        if of_network.is_some() && !is_of_tls {
+            return None;
+        }
+        let of_tls = self.address.tls.advice(host.route, handshake, config);
+        let lacks_password = !is_of_tls && config.get_password().is_none();
+        of_tls.or(self.password_advice.as_deref().filter(|_| lacks_password))
     }
 
     fn warn_of_plain_text(&self, error: tokio_postgres::Error) {

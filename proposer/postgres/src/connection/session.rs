@@ -74,17 +74,27 @@ impl Session {
     /// Runs a statement that is harmless to repeat. An open connection may have died unnoticed, so it gets only the time of one attempt,
     /// and a new one then gets the whole timeout.
     pub(crate) async fn repeat(&self, statement: Statement) -> Result<Vec<Row>> {
+        self.repeat_on(statement).await?.1
+    }
+
+    /// Like [`repeat`](Self::repeat). After a login, it also returns the connection of the last attempt.
+    pub(crate) async fn repeat_on(
+        &self,
+        statement: Statement,
+    ) -> Result<(Arc<Connection>, Result<Vec<Row>>)> {
         let began = Instant::now();
         let connection = self.connect().await?;
         if connection.opened < began {
             let limit = self.dialer.target.options.attempt();
             match self.run_within(limit, &connection, statement.clone()).await {
                 Err(error) if error.origin != Origin::Statement => {}
-                result => return result,
+                result => return Ok((connection, result)),
             }
         }
         drop(connection);
-        self.run(statement).await
+        let connection = self.connect().await?;
+        let result = self.run_on(&connection, statement).await;
+        Ok((connection, result))
     }
 
     /// Runs a statement whose commit waits for the disk and for the standby.

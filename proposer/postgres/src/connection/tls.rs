@@ -1,11 +1,11 @@
 //! TLS, with libpq's meaning of `sslmode`, `sslrootcert`, `sslcert` and `sslkey`.
 //!
-//! The files are read for each connection, so a renewed certificate needs no restart.
+//! Unlike libpq, it checks a remote server fully unless the URL has a mode. The files are read for each connection, so a renewed certificate needs no restart.
 
 use std::env;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -16,13 +16,20 @@ use rustls::server::ParsedCertificate;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
 };
-use tokio_postgres::config::SslMode;
+use tokio_postgres::Config;
+use tokio_postgres::config::{ChannelBinding, SslMode};
 use tokio_postgres_rustls::MakeRustlsConnect;
-use x509_cert::der::oid::db::{rfc4519, rfc5280};
+use x509_cert::der::oid::db::{rfc4519, rfc5280, rfc5912};
 use x509_cert::der::{Decode as _, Encode as _};
 use x509_cert::{Certificate, TbsCertificate};
 
+use crate::connection::keywords::Settings;
 use crate::error::{Error, Result};
+
+const UNVERIFIED: &str = "Without `sslmode`, a server on another machine must have a certificate for its name. Add `sslrootcert=FILE` to the \
+    URL if its authority is not among the system's. `sslmode=require` encrypts without that check, and `sslmode=disable` allows plain text";
+const UNBOUND: &str = "The log cannot bind a channel to a certificate that is signed with RSA-PSS. Replace `channel_binding=require` by \
+    `sslmode=verify-full`";
 
 type Checked<T> = std::result::Result<T, rustls::Error>;
 
@@ -36,9 +43,24 @@ enum Mode {
     VerifyFull,
 }
 
+/// How far away a host is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Route {
+    Socket,
+    Loopback,
+    Remote,
+}
+
+/// The certificate that a login has accepted, if it has got that far.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Handshake(Arc<OnceLock<CertificateDer<'static>>>);
+
 #[derive(Clone)]
 pub(crate) struct Tls {
-    mode: Mode,
+    /// That of the URL, if it has one.
+    mode: Option<Mode>,
+    /// Whether TLS begins without a request for it.
+    is_direct: bool,
     /// A file, or `system`.
     roots: Option<String>,
     /// The files of the client's certificate and of its key.
@@ -47,26 +69,34 @@ pub(crate) struct Tls {
 
 impl Tls {
     /// Takes its settings from those of a URL.
-    pub(crate) fn new(take: &mut dyn FnMut(&str) -> Option<String>) -> Result<Self> {
+    pub(super) fn new(settings: &mut Settings) -> Result<Self> {
+        let is_direct = settings
+            .get("sslnegotiation")
+            .is_some_and(|it| it == "direct");
+        let mut take = |key| settings.remove(key).filter(|it| !it.is_empty());
         let roots = take("sslrootcert");
         let is_system = roots.as_deref() == Some("system");
         let mode = match take("sslmode").as_deref() {
-            Some("verify-full") => Mode::VerifyFull,
-            None if is_system => Mode::VerifyFull,
+            None => None,
+            Some("verify-full") => Some(Mode::VerifyFull),
             Some(_) if is_system => {
                 let what = "`sslrootcert=system` needs `sslmode=verify-full`, because public authorities certify anybody";
                 return Err(Error::settings(what));
             }
-            Some("disable") => Mode::Disable,
-            Some("allow") => Mode::Allow,
-            Some("prefer") | None => Mode::Prefer,
-            Some("require") => Mode::Require,
-            Some("verify-ca") => Mode::VerifyCa,
+            Some("disable") => Some(Mode::Disable),
+            Some("allow") => Some(Mode::Allow),
+            Some("prefer") => Some(Mode::Prefer),
+            Some("require") => Some(Mode::Require),
+            Some("verify-ca") => Some(Mode::VerifyCa),
             Some(_) => {
                 let what = "`sslmode` must be one of: disable, allow, prefer, require, verify-ca, verify-full";
                 return Err(Error::settings(what));
             }
         };
+        if is_direct && mode.is_some_and(|it| it < Mode::Require) {
+            let what = "`sslnegotiation=direct` needs `sslmode=require` or a stronger mode";
+            return Err(Error::settings(what));
+        }
         let certificate = take("sslcert");
         let key = take("sslkey");
         if certificate.is_some() != key.is_some() {
@@ -74,15 +104,41 @@ impl Tls {
         }
         Ok(Self {
             mode,
+            is_direct,
             roots,
             identity: certificate.zip(key),
         })
     }
 
+    /// A setting of TLS without a mode must have its effect on this machine, too.
+    fn mode(&self, route: Route) -> Mode {
+        self.mode.unwrap_or(match self.roots.as_deref() {
+            _ if route == Route::Remote => Mode::VerifyFull,
+            Some("system") => Mode::VerifyFull,
+            Some(_) => Mode::VerifyCa,
+            None if self.is_direct => Mode::Require,
+            None => Mode::Prefer,
+        })
+    }
+
+    /// Returns the advice for a login that the client has given up.
+    pub(super) fn advice(
+        &self,
+        route: Route,
+        handshake: &Handshake,
+        config: &Config,
+    ) -> Option<&'static str> {
+        let Some(certificate) = handshake.0.get() else {
+            return (self.mode.is_none() && route == Route::Remote).then_some(UNVERIFIED);
+        };
+        let is_pss = content(certificate).ok()?.signature.oid == rfc5912::ID_RSASSA_PSS;
+        (is_pss && config.get_channel_binding() == ChannelBinding::Require).then_some(UNBOUND)
+    }
+
     /// Returns how to try a host, in order.
-    pub(crate) fn attempts(&self, is_socket: bool) -> &'static [SslMode] {
-        match self.mode {
-            _ if is_socket => &[SslMode::Disable],
+    pub(crate) fn attempts(&self, route: Route) -> &'static [SslMode] {
+        match self.mode(route) {
+            _ if route == Route::Socket => &[SslMode::Disable],
             Mode::Disable => &[SslMode::Disable],
             Mode::Allow => &[SslMode::Disable, SslMode::Require],
             Mode::Prefer => &[SslMode::Prefer, SslMode::Disable],
@@ -95,12 +151,22 @@ impl Tls {
         deprecated,
         reason = "the provider with post-quantum algorithms needs cmake"
     )]
-    pub(crate) fn connector(&self, attempt: SslMode) -> Result<MakeRustlsConnect> {
+    pub(super) fn connector(
+        &self,
+        route: Route,
+        attempt: SslMode,
+        handshake: &Handshake,
+    ) -> Result<MakeRustlsConnect> {
         let provider = crypto::ring::default_provider();
         let is_used = attempt != SslMode::Disable;
         let verifier = Verifier {
-            roots: if is_used { self.read_roots()? } else { None },
-            checks_name: self.mode == Mode::VerifyFull,
+            roots: if is_used {
+                self.read_roots(route)?
+            } else {
+                None
+            },
+            checks_name: self.mode(route) == Mode::VerifyFull,
+            handshake: handshake.clone(),
             algorithms: provider.signature_verification_algorithms,
         };
         let builder = ClientConfig::builder_with_provider(Arc::new(provider))
@@ -123,14 +189,16 @@ impl Tls {
     }
 
     /// As in libpq, each mode checks the server's chain if a file of roots exists.
-    fn read_roots(&self) -> Result<Option<Roots>> {
+    fn read_roots(&self, route: Route) -> Result<Option<Roots>> {
         let default =
             || Some(env::home_dir()?.join(".postgresql/root.crt")).filter(|it| it.exists());
         let listed = if self.roots.as_deref() == Some("system") {
             rustls_native_certs::load_native_certs().certs
         } else if let Some(file) = self.roots.as_ref().map(PathBuf::from).or_else(default) {
             read_certificates("sslrootcert", &file)?
-        } else if self.mode >= Mode::VerifyCa {
+        } else if self.mode.is_none() && route == Route::Remote {
+            rustls_native_certs::load_native_certs().certs
+        } else if self.mode(route) >= Mode::VerifyCa {
             return Err(Error::settings(
                 "this `sslmode` needs the server's authority; add `sslrootcert=FILE` to the URL, or `sslrootcert=system` for a public one",
             ));
@@ -174,6 +242,7 @@ struct Roots {
 struct Verifier {
     roots: Option<Roots>,
     checks_name: bool,
+    handshake: Handshake,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -236,6 +305,7 @@ impl ServerCertVerifier for Verifier {
         {
             return Err(error);
         }
+        _ = self.handshake.0.set(certificate.clone().into_owned());
         Ok(ServerCertVerified::assertion())
     }
 

@@ -1,14 +1,16 @@
 //! The calls of the replica.
 
 use proposer::erased::Proposal;
-use proposer::{Applied, Change, Incarnation, LogPosition, ProposalId, RestoreError, Term};
+use proposer::{Applied, Change, Incarnation, LogPosition, ProposalId, Term, Version};
 
 use super::Driver;
+use crate::connection::statement;
 use crate::error::{Error, Result};
 use crate::shared::{lock, tail};
-use crate::state::Call;
+use crate::state::{Call, State};
 use crate::tables::entry::Encoded;
 use crate::tables::row::proposals_after;
+use crate::tables::sql;
 
 const UPGRADE: &str =
     "If the leader runs a later release, install that release here, too. Nothing is damaged";
@@ -29,7 +31,7 @@ impl Driver {
                 self.compactor.poll(&self.shared, &self.replica);
             }
             Call::LoadCheckpoint => self.load_checkpoint()?,
-            Call::BeginEpoch(term) => self.begin_epoch(term),
+            Call::BeginEpoch(term) => self.begin_epoch(term)?,
             Call::Lead(term) => {
                 self.replica.lead(term);
                 tracing::info!("this instance leads term {term}");
@@ -46,19 +48,48 @@ impl Driver {
     }
 
     /// Lets the versions leap over all that a lost history can have used. Nobody can tell whether there is one.
-    fn begin_epoch(&self, term: Term) {
-        let last = self.replica.log_position();
-        let first = self.replica.new_epoch_after(last).map(|Change { version, epoch, payload }| {
+    fn begin_epoch(&self, term: Term) -> Result {
+        let rescued = self.shared.look(State::rescued_version);
+        let first = self.leap(term, rescued.unwrap_or(0))?.map(|first| {
             tracing::warn!(
-                "the database has restarted or was replaced, so epoch {epoch} begins after version {}. If it is an older copy, all later \
-                 writes are lost",
-                last.version
+                "the database has restarted or was replaced, so epoch {} begins after version {}",
+                first.epoch,
+                self.replica.log_position().version
             );
-            let id = ProposalId { term, incarnation: Incarnation::ZERO, version };
-            let size = payload.encoded_len();
-            (Proposal { id, epoch, payload }, size)
+            let size = first.payload.encoded_len();
+            (first, size)
         });
         self.shared.decide(|state, _, _| state.begin_epoch(first));
+        Ok(())
+    }
+
+    /// Returns the first transaction of an epoch, with a version above `used`, if the replica has epochs. Records the versions that it
+    /// leaves out.
+    pub(super) fn leap(&self, term: Term, used: i64) -> Result<Option<Proposal>> {
+        let last = self.replica.log_position();
+        let Some(Change {
+            mut version,
+            epoch,
+            payload,
+        }) = self.replica.new_epoch_after(last)
+        else {
+            return Ok(None);
+        };
+        let used = Version::new(used.cast_unsigned());
+        if version <= used {
+            version = last.version.leap_above(used).unwrap_or(version);
+        }
+        let [after, before] = [last.version, version].map(|it| it.get().cast_signed());
+        self.wait_for(
+            self.session
+                .commit(statement!(sql::halt::SKIP_VERSIONS, after, before)),
+        )?;
+        let id = ProposalId {
+            term,
+            incarnation: Incarnation::ZERO,
+            version,
+        };
+        Ok(Some(Proposal { id, epoch, payload }))
     }
 
     /// Returns the proposals that are left to apply. A start lets the replica apply as many as it can without them.
@@ -91,7 +122,7 @@ impl Driver {
     }
 
     /// The proposals continue the replica's position.
-    fn apply(&self, group: Vec<Proposal>) -> Result {
+    pub(super) fn apply(&self, group: Vec<Proposal>) -> Result {
         let mut evicted = Vec::new();
         if !self.is_starting {
             let mut history = lock(&self.shared.history);
@@ -121,7 +152,6 @@ impl Driver {
     pub(super) fn load_checkpoint(&self) -> Result {
         let shared = &self.shared;
         let checkpoint = self.checkpoint()?;
-        let before = self.replica.log_position();
         // The replica also frees its state.
         let held = if self.is_starting {
             None
@@ -129,32 +159,10 @@ impl Driver {
             self.replica.state_bytes()
         };
         shared.decide(|state, _, _| state.extend_call(checkpoint.bytes + held.unwrap_or(0)));
-        let position = match checkpoint.load(shared, &*self.replica)? {
-            Ok(position) => position,
-            Err(RestoreError::Older { .. }) => {
-                shared.decide(|state, _, _| state.note_loss());
-                return Ok(());
-            }
-            Err(RestoreError::Io(error)) => return Err(Error::unavailable(error.to_string())),
-            Err(error @ RestoreError::Damaged { .. }) => return Err(Error::damaged(error)),
-            Err(error) => {
-                return Err(Error::incompatible(format!(
-                    "this instance cannot use the checkpoint: {error}"
-                )));
-            }
-        };
-        if !self.is_starting && before.version.get() > 0 && position.epoch != before.epoch {
-            tracing::warn!(
-                "this instance has replaced version {} of epoch {} by a checkpoint of epoch {}. It was away for too long to tell whether \
-                 the database has lost writes",
-                before.version,
-                before.epoch,
-                position.epoch
-            );
-        }
+        let position = checkpoint.load(shared, &*self.replica)?;
         let replaced = std::mem::replace(&mut *lock(&shared.history), tail(position));
         drop(replaced);
-        shared.decide(|state, _, _| state.load(checkpoint.cursor));
+        shared.decide(|state, now, _| state.load(checkpoint.cursor, now));
         Ok(())
     }
 }

@@ -52,8 +52,14 @@ impl Compactor {
         if self.saving.is_some() {
             return;
         }
-        let (waiters, term, cursor) = shared
-            .decide(|state, _, _| (state.take_compactions(), state.open_term(), state.anchor()));
+        let (waiters, term, cursor, rescued) = shared.decide(|state, _, _| {
+            (
+                state.take_compactions(),
+                state.open_term(),
+                state.anchor(),
+                state.rescued_version(),
+            )
+        });
         let Ok(term) = term.map(|it| it.get().cast_signed()) else {
             if self.retry.take().is_some() {
                 // The checkpoints are now another instance's duty.
@@ -70,9 +76,11 @@ impl Compactor {
             .map(|it| it.try_into().unwrap_or(0));
         self.budget
             .observe(replica.state_bytes(), self.current.bytes);
+        // An instance that has rescued its state rejoins with a later checkpoint.
+        let is_awaited = rescued.is_some_and(|it| (saved.version..cursor.version).contains(&it));
         let is_due = match self.retry {
             Some((failed, pause)) => failed.elapsed() >= pause,
-            None => self.budget.is_save_due(rows, bytes, self.rows_max),
+            None => is_awaited || self.budget.is_save_due(rows, bytes, self.rows_max),
         };
         if !is_due && waiters.is_empty() {
             return;

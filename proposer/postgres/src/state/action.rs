@@ -15,12 +15,18 @@ pub(crate) enum Action {
     Call(Call),
     /// Read the head and the rows after this one.
     Read(Cursor),
+    /// Find out what has happened to the server.
+    Inspect,
+    /// Commit a small write on this server, to prove that its standbys still follow it.
+    Prove(i64),
     /// Send a heartbeat, to get a current list of the instances.
     List,
     /// Replace the term of the head `seen` by one that is at least `least`.
     Elect {
         seen: Head,
         least: i64,
+        /// Whether the server has restarted or was replaced, and the last leader has not confirmed that it has all writes.
+        is_unwitnessed: bool,
     },
     /// Record that the epoch of this term has begun, if it has needed one, and look up the checkpoint.
     Prepare {
@@ -41,8 +47,17 @@ pub(crate) enum Action {
     Repair(LostRows),
     /// Fence the leader with a term above this one, so that the next one begins an epoch.
     Depose(i64),
-    /// The database lacks transactions that the replica has.
-    ReportLoss,
+    /// Fence the leader of the term `seen` with a term above `newest`, and halt the log for the replica's version.
+    Halt {
+        seen: i64,
+        newest: i64,
+    },
+    /// Save the replica's state in the database.
+    Rescue,
+    /// Ask all hosts, and go to the one that has the service.
+    Survey,
+    /// The state is rescued, but no other instance leads that could replace it.
+    GiveUp,
     /// The instance has ended, and no proposal is left.
     End,
 }

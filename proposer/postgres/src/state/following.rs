@@ -1,15 +1,17 @@
 //! A follower reads the log to its end, answers the reads that wait, and stands for election if nobody leads.
 
 use std::mem;
+use std::ops::ControlFlow;
 use std::time::Instant;
 
 use proposer::{AbortReason, LogPosition};
 
+use super::doubt::Remedy;
 use super::reads::Mark;
 use super::{Action, Call, Effects, Intent, NO_LEADER, Role, State, Told};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::options::POLL;
-use crate::tables::lost::LostRows;
+use crate::tables::findings::Findings;
 use crate::tables::row::{Batch, Cursor, Head, Reader, missing};
 
 pub(super) struct Following {
@@ -27,9 +29,14 @@ pub(super) struct Following {
 enum Step {
     Idle,
     Reading(Round),
-    /// The server lacks rows that this instance has kept.
-    Ahead(Round, LostRows),
-    Repairing(Round),
+    /// The batch is unusual, so it waits for the findings.
+    Inspecting(Round, Batch),
+    /// The server lacks transactions that the replica has.
+    Ahead(Round, Head, Box<Findings>),
+    /// It acts on that, and then reads again.
+    Remedying(Round),
+    /// The server lacks a term that this instance has seen.
+    Outdated(Round),
     /// The replica is getting the last rows of the round.
     CaughtUp(Round, Head),
     /// Nobody seems to lead, so it asks who runs.
@@ -37,13 +44,6 @@ enum Step {
     /// It replaces this head.
     Electing(Head, Instant),
     Releasing,
-    /// The database lacks a term that this instance has seen, or transactions that it has.
-    Behind {
-        lacks_transactions: bool,
-    },
-    Deposing {
-        lacks_transactions: bool,
-    },
 }
 
 /// Applies at least everything that was committed before it began.
@@ -54,6 +54,8 @@ struct Round {
     goal: i64,
     /// The newest term that was known before the last read was sent.
     known_term: i64,
+    /// The replica's version at that time.
+    applied: i64,
     /// The old leader may have appended until the election, and none can after it. So a winner takes a round first.
     victory: Option<Victory>,
 }
@@ -65,6 +67,18 @@ pub(super) struct Victory {
     pub(super) needs_epoch: bool,
     /// Whether an append may have failed before. Only a new row ends that problem, so the term then begins with an empty one.
     pub(super) needs_row: bool,
+}
+
+impl Round {
+    /// Whether the log has the row at the cursor, and all transactions of the replica.
+    fn is_continued(&self, cursor: Cursor, head: &Head) -> bool {
+        head.own_stamp == Some(cursor.stamp) && !self.is_beyond(cursor, head)
+    }
+
+    /// Whether the replica's checkpoint was newer than the whole log. Only a first state has a version without a row.
+    const fn is_beyond(&self, cursor: Cursor, head: &Head) -> bool {
+        cursor.seq == head.last_seq && cursor.version > 0 && self.applied > cursor.version
+    }
 }
 
 impl Following {
@@ -87,7 +101,7 @@ impl Following {
     pub(super) fn interrupt(&mut self) -> Interrupted {
         match mem::replace(&mut self.step, Step::Idle) {
             Step::Electing(..) => Interrupted::Election,
-            Step::Repairing(_) => Interrupted::Repair,
+            Step::Remedying(_) => Interrupted::Remedy,
             _ => Interrupted::Read,
         }
     }
@@ -95,7 +109,7 @@ impl Following {
 
 pub(super) enum Interrupted {
     Read,
-    Repair,
+    Remedy,
     Election,
 }
 
@@ -131,14 +145,29 @@ impl State {
                 self.begin_round(None, now);
                 None
             }
-            Step::Reading(mut round) | Step::Repairing(mut round) => {
+            Step::Reading(mut round) | Step::Remedying(mut round) => {
                 round.known_term = self.roster.term;
+                round.applied = applied.version.get().cast_signed();
                 following.step = Step::Reading(round);
                 Some(Action::Read(following.reader.cursor))
             }
-            Step::Ahead(round, lost) => {
-                following.step = Step::Repairing(round);
-                Some(Action::Repair(lost))
+            inspecting @ Step::Inspecting(..) => {
+                following.step = inspecting;
+                Some(Action::Inspect)
+            }
+            Step::Ahead(round, head, findings) => {
+                let (step, action) = match self.remedy_loss(head, &findings, applied, now, effects)
+                {
+                    Remedy::Act(action) => (Step::Remedying(round), Some(action)),
+                    Remedy::LoadCheckpoint => (Step::Reading(round), None),
+                    Remedy::Wait => (Step::Idle, None),
+                };
+                self.role.following().step = step;
+                action
+            }
+            Step::Outdated(round) => {
+                following.step = Step::Remedying(round);
+                Some(Action::Depose(self.roster.term))
             }
             Step::CaughtUp(round, head) => self.end_round(round, head, applied, now, effects),
             Step::Listing(head) => {
@@ -151,18 +180,6 @@ impl State {
             Step::Releasing => {
                 effects.announces = self.roster.has_others();
                 None
-            }
-            Step::Behind { lacks_transactions } => {
-                if self.await_last_leader(now) {
-                    return None;
-                }
-                self.role.following().step = Step::Deposing { lacks_transactions };
-                Some(Action::Depose(self.roster.term))
-            }
-            // Only a server that can commit has got this far, so a former primary never causes that report.
-            Step::Deposing { lacks_transactions } => {
-                self.has_news = true;
-                lacks_transactions.then_some(Action::ReportLoss)
             }
         }
     }
@@ -183,13 +200,14 @@ impl State {
             mark: self.reads.mark(),
             goal: i64::MAX,
             known_term: 0,
+            applied: 0,
             victory,
         });
     }
 
     pub(super) fn read_as_follower(
         &mut self,
-        mut batch: Batch,
+        batch: Batch,
         now: Instant,
         effects: &mut Effects,
     ) -> Result {
@@ -197,90 +215,134 @@ impl State {
             self.told = Told::Follows(None);
             self.calls.push_back(Call::Follow(None));
         }
-        let newest = self.newest_term();
         let following = self.role.following();
-        let Step::Reading(mut round) = mem::replace(&mut following.step, Step::Idle) else {
+        let Step::Reading(round) = mem::replace(&mut following.step, Step::Idle) else {
             unreachable!("only a round reads");
         };
+        // A copy of a database within its server leaves the head in place, so a start inspects in any case.
+        let is_usual = batch.head.is_in_place
+            && self.doubt.has_served
+            && round.is_continued(following.reader.cursor, &batch.head);
+        if is_usual {
+            return self.take_batch(round, batch, None, now, effects);
+        }
+        following.step = Step::Inspecting(round, batch);
+        Ok(())
+    }
+
+    /// Takes the result of [`Action::Inspect`].
+    pub(crate) fn inspect(
+        &mut self,
+        findings: Findings,
+        now: Instant,
+        effects: &mut Effects,
+    ) -> Result {
+        let following = self.role.following();
+        let Step::Inspecting(round, batch) = mem::replace(&mut following.step, Step::Idle) else {
+            unreachable!("only a round inspects");
+        };
         let head = batch.head;
-        let cursor = following.reader.cursor;
-        following.step = match head.own_stamp {
-            Some(stamp)
-                if stamp == cursor.stamp && head.is_in_place && head.term < round.known_term =>
+        if (findings.server, findings.term, findings.is_in_place)
+            != (head.server, head.term, head.is_in_place)
+        {
+            following.step = Step::Reading(round);
+            return Ok(());
+        }
+        self.take_batch(round, batch, Some(findings), now, effects)
+    }
+
+    /// Only a batch that continues the replica's rows may lack findings.
+    fn take_batch(
+        &mut self,
+        round: Round,
+        batch: Batch,
+        findings: Option<Findings>,
+        now: Instant,
+        effects: &mut Effects,
+    ) -> Result {
+        let head = batch.head;
+        self.doubt.note_read(findings.as_ref());
+        self.survivors.note_read(findings.as_ref(), now);
+        let reader = &mut self.role.following().reader;
+        let cursor = reader.cursor;
+        let is_gone = head.own_stamp.is_none();
+        let is_compacted = is_gone && head.checkpoint_seq > cursor.seq;
+        let step = match findings.filter(|_| !round.is_continued(cursor, &head)) {
+            None if head.is_in_place
+                && head.term < round.known_term
+                && self.doubt.halt.is_none() =>
             {
-                Step::Behind {
-                    lacks_transactions: false,
-                }
+                Step::Outdated(round)
             }
-            Some(stamp) if stamp == cursor.stamp => {
-                let stored = mem::take(&mut batch.stored);
-                let entries = following.reader.take(batch)?;
-                if let Some(repair) = &mut self.repair {
-                    repair.keep_read(cursor, stored);
-                }
-                if !entries.is_empty() {
-                    self.calls.push_back(Call::ApplyEntries(entries));
-                }
-                if following.reader.cursor != cursor {
-                    following.last_news = now;
-                    let (since, _) = following.last_round;
-                    effects.lacks_hints |= !self.is_starting && self.polling.note_work(since, now);
-                }
-                // A later read may have reached a server with fewer rows.
-                round.goal = round.goal.min(head.last_seq);
-                if following.reader.cursor.seq < round.goal {
-                    Step::Reading(round)
-                } else {
-                    Step::CaughtUp(round, head)
-                }
-            }
-            None if head.checkpoint_seq > cursor.seq => {
+            None => self.take_rows(round, batch, now, effects)?,
+            Some(found)
+                if is_compacted
+                    && !found.is_skipped
+                    && found.checkpoint_version >= round.applied =>
+            {
                 self.calls.push_back(Call::LoadCheckpoint);
                 Step::Reading(round)
             }
             // Rows without a complete transaction may be lost without harm.
-            _ if cursor != following.reader.anchor => {
-                following.reader = Reader::after(following.reader.anchor);
+            Some(_) if cursor != reader.anchor => {
+                *reader = Reader::after(reader.anchor);
                 Step::Reading(round)
             }
-            None if head.last_seq > cursor.seq => return Err(missing(cursor.seq)),
-            None if let Some(repair) = &self.repair
-                && let Some(lost) = repair.lost_rows(&head, newest) =>
-            {
-                Step::Ahead(round, lost)
+            Some(_) if is_gone && !is_compacted && head.last_seq > cursor.seq => {
+                return Err(missing(cursor.seq));
             }
-            _ => Step::Behind {
-                lacks_transactions: true,
-            },
+            Some(found) => Step::Ahead(round, head, Box::new(found)),
         };
-        if let Some(repair) = &mut self.repair {
-            repair.note_head(&head, now);
+        self.role.following().step = step;
+        if let Some(repair) = self.repair.as_mut().filter(|_| head.is_in_place) {
+            repair.expire(now);
         }
         Ok(())
     }
 
-    /// Takes the row at which the checkpoint ends that the replica has loaded.
-    pub(crate) fn load(&mut self, checkpoint: Cursor) {
-        self.role.following().reader = Reader::after(checkpoint);
-    }
-
-    /// Notes that the replica is ahead of the checkpoint, or that a repair has found another history.
-    pub(crate) fn note_loss(&mut self) {
-        self.role.following().step = Step::Behind {
-            lacks_transactions: true,
-        };
-    }
-
-    /// After a failover, the last leader gets a lease to bring its rows. Until then, the others answer no read, stand for no election, and
-    /// report no loss. Returns whether this instance waits.
-    fn await_last_leader(&mut self, now: Instant) -> bool {
-        let is_open = self.repair.as_ref().is_some_and(|it| it.is_open(now));
-        let waits = is_open && self.roster.is_led_by_another();
-        if waits {
-            let what = "it has restarted or was replaced, and the last leader may still bring writes that it lacks";
-            self.read_again(Error::unavailable(what), now + POLL);
+    fn take_rows(
+        &mut self,
+        mut round: Round,
+        mut batch: Batch,
+        now: Instant,
+        effects: &mut Effects,
+    ) -> Result<Step> {
+        self.doubt.end_loss(batch.head.term);
+        let following = self.role.following();
+        let (head, cursor) = (batch.head, following.reader.cursor);
+        let stored = mem::take(&mut batch.stored);
+        let entries = following.reader.take(batch)?;
+        if let Some(repair) = &mut self.repair {
+            repair.keep_read(cursor, stored);
         }
-        waits
+        if !entries.is_empty() {
+            self.calls.push_back(Call::ApplyEntries(entries));
+        }
+        let reached = following.reader.cursor;
+        if reached != cursor {
+            following.last_news = now;
+            let (since, _) = following.last_round;
+            effects.lacks_hints |= !self.is_starting && self.polling.note_work(since, now);
+        }
+        // A later read may have reached a server with fewer rows.
+        round.goal = round.goal.min(head.last_seq);
+        // The next read finds out about a replica that is still ahead.
+        Ok(
+            if reached.seq < round.goal || round.is_beyond(reached, &head) {
+                Step::Reading(round)
+            } else {
+                Step::CaughtUp(round, head)
+            },
+        )
+    }
+
+    /// Takes the row at which the checkpoint ends that the replica has loaded.
+    pub(crate) fn load(&mut self, checkpoint: Cursor, now: Instant) {
+        self.role.following().reader = Reader::after(checkpoint);
+        self.read_again(now);
+        if let Some(repair) = &mut self.repair {
+            repair.clear();
+        }
     }
 
     fn end_round(
@@ -293,26 +355,16 @@ impl State {
     ) -> Option<Action> {
         let following = self.role.following();
         let reached = following.reader.cursor;
-        // The checkpoint was newer than the whole log. Only a first state has a version without a row.
-        if reached.seq == head.last_seq
-            && reached.version > 0
-            && applied.version.get() > reached.version.cast_unsigned()
-        {
-            following.step = Step::Behind {
-                lacks_transactions: true,
-            };
-            return None;
-        }
         following.last_round = (round.began, now);
         if let Some(repair) = &mut self.repair {
             repair.note_complete(round.began);
         }
-        if self.await_last_leader(now) {
-            return None;
+        if let ControlFlow::Break(action) = self.hold(now, effects) {
+            return action;
         }
         self.health
             .catch_up(reached, self.roster.is_working(head.leader, now));
-        self.answer(round.mark, effects);
+        self.confirm(round.mark, &head, effects);
         match round.victory {
             _ if self.is_starting => None,
             Some(victory) if victory.term == head.term && head.is_in_place => {
@@ -370,9 +422,14 @@ impl State {
     /// Tries to lead a term above `passed`, and above all that this instance has seen.
     fn elect(&mut self, head: Head, passed: i64, now: Instant) -> Action {
         self.role.following().step = Step::Electing(head, now);
+        let is_witnessed = match self.roster.leader {
+            0 => self.survivors.includes_self(),
+            leader => leader == self.roster.id() || self.roster.is_running(leader, now),
+        };
         Action::Elect {
             seen: head,
             least: self.roster.term.max(passed).saturating_add(1),
+            is_unwitnessed: !head.is_in_place && !is_witnessed,
         }
     }
 

@@ -22,6 +22,10 @@ pub(super) struct Health {
     options: PostgresOptions,
     pub(super) read: Option<Error>,
     pub(super) heartbeat: Option<Error>,
+    /// Why the instance neither answers reads nor stands for election, although it can read the log.
+    pub(super) hold: Option<String>,
+    /// Why the write has failed that a linearizable read needs.
+    pub(super) proof: Option<Error>,
     /// It ends when this instance or another one leads.
     election: Option<Error>,
     /// With the last row before it. It ends when any instance has written a later one.
@@ -42,6 +46,8 @@ impl Health {
             options: options.clone(),
             read: None,
             heartbeat: None,
+            hold: None,
+            proof: None,
             election: None,
             append: None,
             mail: [None, None],
@@ -54,6 +60,7 @@ impl Health {
     /// Notes that a follower has read the log up to this row.
     pub(super) fn catch_up(&mut self, reached: Cursor, has_working_leader: bool) {
         self.read = None;
+        self.hold = None;
         self.election.take_if(|_| has_working_leader);
         // A database that has gone back has fewer rows, but its new epoch has greater versions.
         self.append
@@ -63,6 +70,7 @@ impl Health {
     /// Notes that a row of this instance is committed.
     pub(super) fn append(&mut self) {
         self.read = None;
+        self.proof = None;
         self.append = None;
         self.election = None;
     }
@@ -117,34 +125,29 @@ impl Health {
     /// Whether this instance could do the work of a leader.
     pub(super) fn is_able(&self, now: Instant) -> bool {
         let has_failed = self.read.is_some() || self.append.is_some() || self.election.is_some();
-        !has_failed && self.mail_failure(now).is_none() && self.blockage(now).is_none()
+        !has_failed
+            && self.hold.is_none()
+            && self.mail_failure(now).is_none()
+            && self.blockage(now).is_none()
     }
 
     pub(super) fn outage(&self, is_in_contact: bool) -> Option<AbortReason> {
-        if self.read.is_none() && is_in_contact {
-            return None;
-        }
-        let error = self.read.as_ref().or(self.heartbeat.as_ref());
-        let what = error.map_or("the server has not answered for a whole lease", |it| {
-            &it.what
-        });
-        Some(AbortReason::DatabaseUnavailable(what.to_owned()))
+        let what = match (&self.hold, &self.read) {
+            (Some(hold), Some(error)) => format!("{hold}. Its last statement has failed: {error}"),
+            (Some(hold), None) => hold.clone(),
+            (None, Some(error)) => error.what.clone(),
+            (None, None) if is_in_contact => return self.proof.as_ref().map(cannot_commit),
+            (None, None) => self.heartbeat.as_ref().map_or_else(
+                || "the server has not answered for a whole lease".to_owned(),
+                ToString::to_string,
+            ),
+        };
+        Some(AbortReason::DatabaseUnavailable(what))
     }
 
     pub(super) fn write_failure(&self) -> Option<AbortReason> {
-        let error = self
-            .append
-            .as_ref()
-            .map(|(error, _)| error)
-            .or(self.election.as_ref())?;
-        let advice = if error.is_wait() {
-            ". Check its synchronous standby, its disk, and the locks on the tables"
-        } else {
-            ""
-        };
-        Some(AbortReason::DatabaseUnavailable(format!(
-            "it commits no write: {error}{advice}"
-        )))
+        let append = self.append.as_ref().map(|(error, _)| error);
+        append.or(self.election.as_ref()).map(cannot_commit)
     }
 
     /// A connection may fail at any time, so only an error that lasts for a lease counts.
@@ -170,4 +173,13 @@ impl Health {
         let what = "a callback blocks the log of this instance, such as a watch's filter, an index function or a `Drop`";
         Some(what.to_owned())
     }
+}
+
+fn cannot_commit(error: &Error) -> AbortReason {
+    let advice = if error.is_wait() {
+        ". Check its synchronous standby, its disk, and the locks on the tables"
+    } else {
+        ""
+    };
+    AbortReason::DatabaseUnavailable(format!("it commits no write: {error}{advice}"))
 }

@@ -203,7 +203,8 @@ impl State {
         let is_current =
             head.is_in_place && head.last_seq == last.seq && head.own_stamp == Some(last.stamp);
         if head.term == leading.term && is_current {
-            self.answerable = Some(leading.mark);
+            let mark = leading.mark;
+            self.confirm(mark, head, effects);
             self.health.read = None;
         } else {
             self.step_down(&NO_LEADER, now, effects);

@@ -46,6 +46,10 @@ impl Reads {
         Mark(self.ended + self.waiting.len())
     }
 
+    pub(super) fn has_any_before(&self, mark: Mark) -> bool {
+        mark.0 > self.ended
+    }
+
     pub(super) fn take_before(&mut self, mark: Mark) -> Vec<Read> {
         self.take(mark.0.saturating_sub(self.ended)).collect()
     }

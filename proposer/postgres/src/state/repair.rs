@@ -1,6 +1,6 @@
 //! The newest committed rows, which an instance appends again if another server has taken over without them.
 //!
-//! That happens before any election, and never signs the head. So it only makes the server look like a standby with less lag, and the next
+//! That happens before any election, and leaves the head out of place. So it only makes the server look like a standby with less lag, and the next
 //! leader still begins an epoch. It must, because another leader may have used versions that neither this server nor this instance knows.
 //! The times here only decide how much is saved.
 
@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use crate::options::PostgresOptions;
+use crate::tables::findings::Findings;
 use crate::tables::listing::Listing;
 use crate::tables::lost::LostRows;
 use crate::tables::row::{Cursor, Head, READ_BYTES, StoredRow};
@@ -17,15 +18,12 @@ const KEPT_BYTES_MAX: i64 = 16 << 20;
 
 pub(super) struct Repair {
     window: Duration,
-    lease: Duration,
     /// The row before the kept ones.
     base: Cursor,
     /// They have no gap. Each was committed after its time.
     kept: VecDeque<(Instant, StoredRow)>,
     /// This instance has each row that was committed before then. A start cannot tell the age of its rows.
     complete_at: Option<Instant>,
-    /// The term of a head that is out of place, and since when each read has shown that.
-    displaced: Option<(i64, Instant)>,
 }
 
 impl Repair {
@@ -33,11 +31,9 @@ impl Repair {
     pub(super) fn new(options: &PostgresOptions) -> Option<Self> {
         Some(Self {
             window: options.repair_window?,
-            lease: options.lease,
             base: Cursor::default(),
             kept: VecDeque::new(),
             complete_at: None,
-            displaced: None,
         })
     }
 
@@ -84,7 +80,7 @@ impl Repair {
     }
 
     /// Drops the rows beyond the limits, given a time at which the server still had them. So an outage does not count, however long it is.
-    fn expire(&mut self, time: Instant) {
+    pub(super) fn expire(&mut self, time: Instant) {
         let total = self.last().total;
         while let Some((since, row)) = self.kept.front()
             && (*since + self.window < time || total - self.base.total > KEPT_BYTES_MAX)
@@ -94,41 +90,35 @@ impl Repair {
         }
     }
 
-    /// Returns the next rows for a server that lacks some, if the kept ones continue its last row.
-    pub(super) fn lost_rows(&self, head: &Head, newest: (i64, i64)) -> Option<LostRows> {
-        let present = usize::try_from(head.last_seq - self.base.seq).ok()?;
-        if head.is_in_place || present >= self.kept.len() {
-            return None;
-        }
+    /// Drops all rows, after a checkpoint has replaced their history.
+    pub(super) fn clear(&mut self) {
+        self.kept.clear();
+    }
+
+    /// Returns the next rows for a promoted standby that lacks some, if the kept ones continue its last row.
+    pub(super) fn lost_rows(
+        &self,
+        head: Head,
+        findings: &Findings,
+        newest: (i64, i64),
+        now: Instant,
+    ) -> Option<LostRows> {
+        let present = usize::try_from(findings.last.seq - self.base.seq).ok()?;
+        let (first_lost, _) = self.kept.get(present)?;
         let last_present = present.checked_sub(1);
         let base = last_present.map_or(self.base, |at| self.kept[at].1.cursor);
+        // A server that has started later comes from a backup. Durations need no agreement between the two clocks.
+        let is_older = findings.uptime > now - *first_lost;
+        if !(findings.is_promoted() && is_older && base == findings.last) {
+            return None;
+        }
         let rows = self.kept.range(present..).map(|(_, row)| row);
         let rows = rows.take_while(|row| row.cursor.total <= base.total + READ_BYTES);
         Some(LostRows {
-            seen: head.term,
+            seen: head,
             newest,
             base,
             rows: rows.cloned().collect(),
         })
-    }
-
-    /// Takes the head of a follower's read. A new term shows that another instance is repairing, and restarts the wait.
-    pub(super) fn note_head(&mut self, head: &Head, now: Instant) {
-        let same = self.displaced.filter(|(term, _)| *term == head.term);
-        self.displaced = (!head.is_in_place).then(|| same.unwrap_or((head.term, now)));
-        if head.is_in_place {
-            self.expire(now);
-        }
-    }
-
-    /// The last leader may not have reached the server either, so the wait restarts.
-    pub(super) const fn note_failure(&mut self) {
-        self.displaced = None;
-    }
-
-    /// Whether the last leader still has time to bring its rows.
-    pub(super) fn is_open(&self, now: Instant) -> bool {
-        self.displaced
-            .is_some_and(|(_, since)| now < since + self.lease)
     }
 }

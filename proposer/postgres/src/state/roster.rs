@@ -195,7 +195,7 @@ impl Roster {
             let id = instance.said.id;
             let mut member = MemberStats::default();
             member.id = id.cast_unsigned();
-            member.lag = instance.lag.cast_unsigned();
+            member.lag = instance.lag.max(0).cast_unsigned();
             member.address.clone_from(&instance.said.name);
             member.is_voter = true;
             member.is_in_contact = self.is_in_contact(now) && now < instance.lease_end;

@@ -1,6 +1,8 @@
 //! The rules of the state, with scripted answers and times.
 
+mod doubt;
 mod polling;
+mod proof;
 mod repair;
 
 use std::time::Duration;
@@ -10,8 +12,9 @@ use proposer::testing::Blob;
 use proposer::{Epoch, Incarnation, Outcome, ProposalId, Version};
 
 use super::*;
+use crate::tables::findings::Findings;
 use crate::tables::listing::Listed;
-use crate::tables::row::{Head, LogRow, PART_BYTES};
+use crate::tables::row::{LogRow, PART_BYTES};
 
 const OWN: i64 = 1;
 const OTHER: i64 = 2;
@@ -24,7 +27,14 @@ struct Script {
     head: (i64, i64),
     /// The last row of a standby that has taken over, until an election.
     standby_rows: Option<i64>,
+    /// What an inspection finds, beside the head and the last row. At first, that is a standby which has run for long.
+    findings: Findings,
+    has_standbys: bool,
+    /// The rows that [`read_row`](Self::read_row) has added.
+    rows: Vec<Cursor>,
+    applied: LogPosition,
     is_other_able: bool,
+    other_lag: i64,
     proposed: u64,
 }
 
@@ -35,20 +45,35 @@ impl Script {
     }
 
     fn start(options: &PostgresOptions) -> Self {
+        let mut script = Self::new(options);
+        script.hear();
+        script.state.end_start();
+        assert!(matches!(script.run(), Action::Wait(_)));
+        script
+    }
+
+    fn new(options: &PostgresOptions) -> Self {
         let now = Instant::now();
-        let mut script = Self {
+        Self {
             state: State::new(OWN, options, PayloadType::of::<Blob>(), true, now),
             now,
             effects: Effects::default(),
             head: (5, OTHER),
             standby_rows: None,
+            findings: Findings {
+                elected_term: 5,
+                has_streamed: true,
+                is_signed: true,
+                uptime: Duration::from_hours(100),
+                ..Findings::default()
+            },
+            has_standbys: false,
+            rows: vec![Cursor::default()],
+            applied: LogPosition::default(),
             is_other_able: true,
+            other_lag: 0,
             proposed: 0,
-        };
-        script.hear();
-        script.state.end_start();
-        assert!(matches!(script.run(), Action::Wait(_)));
-        script
+        }
     }
 
     /// It leads term 6.
@@ -63,8 +88,7 @@ impl Script {
     }
 
     fn next(&mut self) -> Action {
-        self.state
-            .next(LogPosition::default(), self.now, &mut self.effects)
+        self.state.next(self.applied, self.now, &mut self.effects)
     }
 
     /// Returns the next action that writes or waits. Reads find no new rows.
@@ -72,7 +96,10 @@ impl Script {
         for _ in 0..100 {
             match self.next() {
                 Action::Read(cursor) => self.read(cursor),
+                Action::Inspect => self.inspect(),
+                Action::Survey => self.state.end_survey(self.now),
                 Action::List => self.hear(),
+                Action::Call(Call::LoadCheckpoint) => return Action::Call(Call::LoadCheckpoint),
                 Action::Call(Call::Settle(outcomes, dropped)) if !dropped.is_empty() => {
                     return Action::Call(Call::Settle(outcomes, dropped));
                 }
@@ -89,9 +116,10 @@ impl Script {
             term: self.head.0,
             leader: self.head.1,
             is_in_place: self.standby_rows.is_none(),
-            checkpoint_seq: 0,
+            has_standbys: self.has_standbys,
             last_seq,
             own_stamp: (cursor.seq <= last_seq).then_some(cursor.stamp),
+            ..Head::default()
         };
         Batch {
             head,
@@ -105,6 +133,35 @@ impl Script {
         self.state.read(batch, self.now, &mut self.effects).unwrap();
     }
 
+    fn inspect(&mut self) {
+        let last = self
+            .standby_rows
+            .map_or(0, |seq| usize::try_from(seq).unwrap());
+        let findings = Findings {
+            term: self.head.0,
+            is_in_place: self.standby_rows.is_none(),
+            last: self.rows[last],
+            ..self.findings.clone()
+        };
+        self.state
+            .inspect(findings, self.now, &mut self.effects)
+            .unwrap();
+    }
+
+    fn ask(&mut self) {
+        self.state
+            .ask(None, Confirmation::new(drop), self.now, &mut self.effects);
+    }
+
+    /// Returns whether each read that has ended since the last call has succeeded.
+    fn answers(&mut self) -> Vec<bool> {
+        self.effects
+            .answers
+            .drain(..)
+            .map(|(_, it)| it.is_ok())
+            .collect()
+    }
+
     fn hear(&mut self) {
         let other = Listed {
             heartbeat: Heartbeat {
@@ -112,7 +169,7 @@ impl Script {
                 is_able: self.is_other_able,
                 ..self.state.heartbeat(self.now)
             },
-            lag: 0,
+            lag: self.other_lag,
             lease_left: self.state.options.lease,
         };
         let listing = Listing {
@@ -135,7 +192,7 @@ impl Script {
     }
 
     fn win(&mut self) {
-        let Action::Elect { seen, least } = self.run() else {
+        let Action::Elect { seen, least, .. } = self.run() else {
             panic!("it does not stand");
         };
         assert_eq!(seen.term, self.head.0);
@@ -300,12 +357,7 @@ fn only_a_later_statement_answers_a_read() {
     let Action::Read(cursor) = script.next() else {
         panic!("it does not poll");
     };
-    script.state.ask(
-        None,
-        Confirmation::new(drop),
-        script.now,
-        &mut script.effects,
-    );
+    script.ask();
     script.read(cursor);
     assert!(matches!(script.next(), Action::Read(_)) && script.effects.answers.is_empty());
     script.read(cursor);

@@ -27,6 +27,7 @@ pub(crate) struct Heartbeat {
 /// Another instance that runs.
 pub(crate) struct Listed {
     pub(crate) heartbeat: Heartbeat,
+    /// Below zero if it has rows that the server lacks.
     pub(crate) lag: i64,
     pub(crate) lease_left: Duration,
 }
@@ -49,6 +50,10 @@ pub(crate) struct Listing {
     /// The size of the rows that checkpoints have removed from the log.
     pub(crate) removed_total: i64,
     pub(crate) checkpoint_at: Option<SystemTime>,
+    /// The versions of the rescued states, in ascending order.
+    pub(crate) rescued: Vec<i64>,
+    /// When an epoch has last begun without the leader before it.
+    pub(crate) unwitnessed_at: Option<SystemTime>,
 }
 
 impl Heartbeat {
@@ -117,6 +122,8 @@ impl Listing {
             others,
             removed_total: head.try_get("removed_total")?,
             checkpoint_at: head.try_get("checkpoint_at")?,
+            rescued: head.try_get("rescued")?,
+            unwitnessed_at: head.try_get("unwitnessed_at")?,
         })
     }
 }

@@ -1,16 +1,16 @@
 //! The statement that appends rows again after a failover has lost them.
 
 use crate::connection::{Statement, statement};
-use crate::tables::row::{Cursor, StoredRow};
+use crate::tables::row::{Cursor, Head, StoredRow};
 use crate::tables::sql;
 
 /// Committed rows that the server lacks.
 pub(crate) struct LostRows {
-    /// The term of the head that has shown the loss.
-    pub(crate) seen: i64,
+    /// The head that has shown the loss.
+    pub(crate) seen: Head,
     /// The newest term that this instance knows of, and its leader.
     pub(crate) newest: (i64, i64),
-    /// The row before them, which should be the server's last one.
+    /// The row before them, which is the server's last one.
     pub(crate) base: Cursor,
     pub(crate) rows: Vec<StoredRow>,
 }
@@ -21,7 +21,7 @@ impl LostRows {
         let data: Vec<_> = self.rows.iter().map(|row| row.data.to_vec()).collect();
         statement!(
             sql::REPAIR,
-            self.seen,
+            self.seen.term,
             self.newest.0,
             self.newest.1,
             self.base.seq,
@@ -32,7 +32,8 @@ impl LostRows {
             column(|row| row.cursor.total),
             column(|row| row.part),
             column(|row| row.is_last.into()),
-            data
+            data,
+            self.seen.server
         )
     }
 }

@@ -58,6 +58,11 @@ impl Cursor {
         ]
     }
 
+    /// Returns the data of a row in this place that has no entry.
+    pub(crate) fn empty_data(self, seal: &Seal) -> Result<Vec<u8>> {
+        seal.close(PURPOSE, &self.numbers(0, true), &[])
+    }
+
     /// Returns the statement that reads the head, and the next rows.
     pub(crate) fn read(self, target: &Target) -> Statement {
         statement!(
@@ -145,12 +150,16 @@ pub(crate) fn signed(number: usize) -> i64 {
 }
 
 /// What a read has seen beside the rows, in the same snapshot.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Head {
     pub(crate) term: i64,
     /// Zero if the leader has given up.
     pub(crate) leader: i64,
     pub(crate) is_in_place: bool,
+    /// When the server has started, which tells servers apart.
+    pub(crate) server: i64,
+    /// Whether its commits wait for a standby.
+    pub(crate) has_standbys: bool,
     pub(crate) checkpoint_seq: i64,
     pub(crate) last_seq: i64,
     /// The stamp of the row after which the statement has read, if that exists.
@@ -172,7 +181,7 @@ impl Head {
         }
         if row.try_get::<_, i64>("service")? != seal.service {
             return Err(Error::loss(
-                DatabaseProblem::Incompatible,
+                DatabaseProblem::Unavailable,
                 "the tables were replaced by those of another service",
                 "A restart gives up that state, and continues with those tables",
             ));
@@ -181,6 +190,8 @@ impl Head {
             term: row.try_get("term")?,
             leader: row.try_get("leader")?,
             is_in_place: row.try_get("is_in_place")?,
+            server: row.try_get("server")?,
+            has_standbys: row.try_get("has_standbys")?,
             checkpoint_seq: row.try_get("checkpoint_seq")?,
             last_seq: row
                 .try_get::<_, Option<i64>>("last_seq")?

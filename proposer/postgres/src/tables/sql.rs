@@ -17,6 +17,20 @@ macro_rules! sign {
     };
 }
 
+/// Part of each other update of the head. The signature shows that the head has arrived physically, so it must neither appear nor vanish.
+macro_rules! keep_signature {
+    () => {
+        "written_by = case when head.written_by = head.xmin then pg_current_xact_id()::xid end"
+    };
+}
+
+/// It tells servers apart.
+macro_rules! server {
+    () => {
+        "(select (extract(epoch from pg_postmaster_start_time()) * 1e6)::int8)"
+    };
+}
+
 /// A commit that waits for a standby keeps its lock on the head. Without this limit, each later attempt would leave a process behind it.
 macro_rules! limit_wait {
     () => {
@@ -45,13 +59,64 @@ macro_rules! function_settings {
     };
 }
 
-pub(crate) const BEGIN_CREATION: &str =
-    "begin; set local idle_in_transaction_session_timeout = '1min'";
+/// Begins a term of at least `$2`. A term grows by the microseconds since the last election, so it also exceeds the terms of a history that
+/// the server has lost. The rows must be joined with [`clock`].
+macro_rules! begin_term {
+    () => {
+        concat!(
+            "term = greatest(term + greatest(1, micros - elected_at), micros, $2), elected_at = micros, saving = null,
+            server_start = pg_postmaster_start_time(), ",
+            sign!()
+        )
+    };
+}
+
+macro_rules! clock {
+    () => {
+        "(select (extract(epoch from now()) * 1e6)::int8 as micros) clock"
+    };
+}
+
+/// Records the place of the election in `won`. `$3` has the hosts, and `$4` the schema.
+macro_rules! record_home {
+    ($is_unwitnessed:literal) => {
+        concat!(
+            "insert into @.statehouse_home as home
+                (elected_at, term, system_id, database_oid, table_oid, hosts, database_name, schema_name, unwitnessed_at)
+            select elected_at, term, system_identifier, pg_database.oid, table_oid, $3, datname, $4, case when ",
+            $is_unwitnessed,
+            " then now() end
+            from won, pg_control_system(), pg_database where datname = current_database()
+            on conflict (one) do update set elected_at = excluded.elected_at, term = excluded.term, system_id = excluded.system_id,
+                database_oid = excluded.database_oid, table_oid = excluded.table_oid, hosts = excluded.hosts,
+                database_name = excluded.database_name, schema_name = excluded.schema_name,
+                unwitnessed_at = coalesce(excluded.unwitnessed_at, home.unwitnessed_at)"
+        )
+    };
+}
+
+/// Fences the leader with a term above `$1`. The head is then out of place, so the next leader begins an epoch.
+macro_rules! depose {
+    () => {
+        concat!(
+            "update @.statehouse_head head set term = greatest(term, $1) + 1, leader = 0, server_start = null, ",
+            keep_signature!(),
+            " where service = $2 and ",
+            limit_wait!()
+        )
+    };
+}
+
+pub(crate) mod halt;
+
+pub(crate) const BEGIN: &str = "begin; set local idle_in_transaction_session_timeout = '1min'";
 
 pub(crate) const FIND: &str =
     "select exists (select from pg_namespace where nspname = $1) as has_schema,
     exists (select from pg_class join pg_namespace on pg_namespace.oid = relnamespace
-        where nspname = $1 and relname = 'statehouse_head') as has_tables";
+        where nspname = $1 and relname = 'statehouse_head') as has_tables,
+    exists (select from pg_class join pg_namespace on pg_namespace.oid = relnamespace
+        where nspname = $1 and relname = 'statehouse_home') as has_additions";
 
 pub(crate) const CREATE_SCHEMA: &str = "create schema @";
 
@@ -151,7 +216,7 @@ pub(crate) const CHANGE_KEY: &str = concat!(
     "update @.statehouse_head head set data_key = $2, server_start = case when ",
     in_place!(),
     " then server_start end, ",
-    sign!(),
+    keep_signature!(),
     " where data_key = $1 and ",
     limit_wait!(),
     " returning 1"
@@ -161,7 +226,22 @@ pub(crate) const CHANGE_KEY: &str = concat!(
 pub(crate) const APPEND: &str =
     "select @.statehouse_append($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)";
 
-pub(crate) const READ: &str = "select *, current_setting('transaction_read_only') = 'on' as is_read_only from @.statehouse_read($1, $2, $3)";
+pub(crate) const READ: &str = concat!(
+    "select *, current_setting('transaction_read_only') = 'on' as is_read_only,
+    (select current_setting('synchronous_standby_names') <> '' and current_setting('synchronous_commit') <> 'local') as has_standbys, ",
+    server!(),
+    " as server from @.statehouse_read($1, $2, $3)"
+);
+
+/// Its commit proves that the synchronous standbys still follow the server `$2`, and have all that it has shown. Only a write to a logged
+/// table waits for them. With a row of its own, an instance leaves at most one process waiting.
+pub(crate) const PROVE: &str = concat!(
+    "insert into @.statehouse_reader select $1 where $2 = ",
+    server!(),
+    " and (select set_config('client_min_messages', 'warning', true)) is not null and ",
+    limit_wait!(),
+    " on conflict (instance) do update set instance = excluded.instance returning 1"
+);
 
 /// Bisects the log for the last row whose version is at most `$1`, or else the first row. An index would slow each append.
 pub(crate) const FIND_VERSION: &str = "with recursive span (low, high) as (
@@ -172,21 +252,23 @@ pub(crate) const FIND_VERSION: &str = "with recursive span (low, high) as (
     found as (select seq - case when is_last then 0 else part + 1 end as seq from @.statehouse_log where seq = (select max(low) from span))
     select seq, stamp, version, total from @.statehouse_log where seq >= (select seq from found) and is_last order by seq limit 1";
 
-/// A term grows by the microseconds since the last election. So it also exceeds the terms of a history that the server has lost. `$6` keeps
-/// an election that was meant for the former server from coming before the repair.
+/// `$8` and `$9` keep an election that was meant for the former server from coming before the repair.
 pub(crate) const ELECT: &str = concat!(
-    "update @.statehouse_head head
-    set term = greatest(term + greatest(1, micros - elected_at), micros, $4), elected_at = micros, leader = $2, formats = $3, saving = null,
-        needs_epoch = needs_epoch or not ",
+    "with won as (update @.statehouse_head head set leader = $5, formats = $6, needs_epoch = needs_epoch or not ",
     in_place!(),
-    ", server_start = pg_postmaster_start_time(), ",
-    sign!(),
-    " from (select (extract(epoch from now()) * 1e6)::int8 as micros) clock
-    where term = $1 and service = $5 and $6 = ",
+    ", ",
+    begin_term!(),
+    " from ",
+    clock!(),
+    " where term = $1 and service = $7 and $8 = ",
     in_place!(),
+    " and $9 = ",
+    server!(),
     " and ",
     limit_wait!(),
-    " returning term, needs_epoch"
+    " returning term, needs_epoch, elected_at, head.tableoid as table_oid), recorded as (",
+    record_home!("$10"),
+    ") select term, needs_epoch from won"
 );
 
 /// The server commits a statement when its last message arrives. If the network fails just before, the statement keeps its lock on the
@@ -221,26 +303,21 @@ pub(crate) const RELEASE: &str = concat!(
     leads!()
 );
 
-/// Fences the leader with a term above `$1`. It does not sign the head, so the next leader begins an epoch.
-pub(crate) const DEPOSE: &str = concat!(
-    "update @.statehouse_head set term = greatest(term, $1) + 1, leader = 0 where service = $2 and ",
-    limit_wait!()
-);
+pub(crate) const DEPOSE: &str = depose!();
 
-/// Appends lost rows after the row `$4`, and says whether the log has another row in that place. It does not sign the head, so the next
-/// leader begins an epoch. The new term fails each election or repair that has not seen these rows, and exceeds one that a restore has
-/// raised.
+/// Appends lost rows after the row `$4`, on the server `$13`. It leaves the head out of place, so the next leader begins an epoch. The new
+/// term fails each election or repair that has not seen these rows, and exceeds one that a restore has raised.
 pub(crate) const REPAIR: &str = concat!(
-    "with base as (select stamp = $5 as is_same from @.statehouse_log where seq = $4),
-    fence as (update @.statehouse_head head set term = greatest(term, $2) + 1, leader = $3
-        where term = $1 and (select is_same from base) and not ",
-    in_place!(),
+    "with fence as (update @.statehouse_head head set term = greatest(term, $2) + 1, leader = $3, ",
+    keep_signature!(),
+    " where term = $1 and exists (select from @.statehouse_log where seq = $4 and stamp = $5) and $13 = ",
+    server!(),
     " and ",
     limit_wait!(),
     " returning 1),
     added as (insert into @.statehouse_log select seq, stamp, version, total, part, is_last <> 0, data
         from fence, unnest($6, $7, $8, $9, $10, $11, $12) lost (seq, stamp, version, total, part, is_last, data))
-    select exists (select from fence) as is_written, exists (select from base where not is_same) as has_other_history"
+    select from fence"
 );
 
 pub(crate) const CHECKPOINT: &str = "select checkpoint, checkpoint_parts, checkpoint_bytes, checkpoint_seq, seq, stamp, version, total
@@ -310,13 +387,15 @@ pub(crate) const HEARTBEAT: &str = concat!(
     "with log as (select last_seq, own_stamp from @.statehouse_read($10, $6, 0)),
     own as (
         insert into @.statehouse_instance as prior
-        select $1, $2, $3, $4, $5, greatest(0, (select last_seq from log) - $6), $7, now(), now()
+        select $1, $2, $3, $4, $5, (select last_seq from log) - $6, $7, now(), now()
         from @.statehouse_head where service = $8 and ",
     no_flush!(),
     " on conflict (id) do update set reads = excluded.reads, is_able = excluded.is_able, lag = excluded.lag, seen_at = now(),
             joined_at = case when abs(extract(epoch from now() - prior.seen_at)) * 1000 < $9 then least(prior.joined_at, now()) else now() end
         returning lag as own_lag, extract(epoch from now() - joined_at) * 1000 >= lease_ms as is_settled)
     select own_lag, is_settled, term, leader, nullif(head.formats, $3) as leader_formats, removed_total, checkpoint_at,
+        array (select distinct version from @.statehouse_rescue where parts is not null order by version) as rescued,
+        (select unwitnessed_at from @.statehouse_home) as unwitnessed_at,
         exists (select from log where last_seq = $6 and own_stamp = $11) as is_at_end,
         exists (select from @.statehouse_mail where recipient = $1 and sent_at > now() - $12 * interval '1 ms') as has_mail, ",
     in_place!(),
@@ -387,7 +466,8 @@ pub(crate) const SWEEP: &str = concat!(
     lease_left!("other"),
     " < 0 for update skip locked) and ",
     no_flush!(),
-    ")
+    "), readers as (delete from @.statehouse_reader where instance in (
+        select instance from @.statehouse_reader where instance not in (select id from @.statehouse_instance) for update skip locked))
     delete from @.statehouse_mail where ctid = any (array (
         select ctid from @.statehouse_mail where abs(extract(epoch from now() - sent_at)) * 1000 > $1 for update skip locked)) and ",
     no_flush!()

@@ -61,7 +61,6 @@ fn each_message_about_lost_or_older_data_begins_with_the_rescue() {
         "drop function statehouse_read",
         "delete from statehouse_head",
         "delete from statehouse_log",
-        "delete from statehouse_log where seq > 1",
         "delete from statehouse_log where seq = 2",
         "update statehouse_log set data = 'damaged' where seq = 3",
     ] {

@@ -1,7 +1,7 @@
 //! Three processes and their server, under seeded faults, while clients send commands and read. `cargo xtask verify postgres` repeats it.
 //!
-//! A seed chooses the order of the faults, their victims and their lengths. The timing of the processes differs in each run. With an even
-//! seed, the repair after a failover is on. Of eight seeds, two have a pooler that the URL declares, and two have one that it does not.
+//! A seed chooses the order of the faults, their victims and their lengths. The timing of the processes differs in each run. Of eight
+//! seeds, two have the repair off, two have a pooler that the URL declares, and two have one that it does not.
 //!
 //! If `PREVIOUS_INSTANCE` names this test program of the previous release, one of the processes runs that.
 
@@ -17,7 +17,7 @@ use proposer::testing::{Random, for_each_seed};
 
 use self::history::History;
 use self::machine::Machine;
-use self::world::{ACCIDENTS, Fault, OPERATIONS, World, pooler_of};
+use self::world::{ACCIDENTS, Fault, LOSSES, OPERATIONS, World, pooler_of};
 use crate::support::{Site, until};
 
 const COMMAND: &str = "cargo test --workspace --test postgres faults::";
@@ -44,6 +44,20 @@ fn commands_apply_once_and_reads_are_linearizable() {
     });
 }
 
+/// The proxies of all machines stand for the same two hosts, so each election records them all.
+fn share_one_name(site: &Site, machines: &[Machine]) {
+    let proxies = machines.iter().flat_map(|it| [&it.proxy, &it.spare]);
+    let hosts: Vec<_> = proxies
+        .map(|it| format!("127.0.0.1:{}", it.port()))
+        .collect();
+    site.sql(&format!(
+        "create function one_name() returns trigger language plpgsql as $$ begin new.hosts = '{{{}}}'; return new; end $$;
+        create trigger one_name before insert or update on statehouse_home for each row execute function one_name();
+        update statehouse_home set one = true",
+        hosts.join(",")
+    ));
+}
+
 fn run(site: Site, seed: u64) {
     let mut random = Random::new(seed);
     let is_encrypted = random.one_in(2);
@@ -57,30 +71,32 @@ fn run(site: Site, seed: u64) {
     }
     let port = pooler.as_ref().map_or(site.server.port(), |it| it.port);
     let mut previous = env::var_os("PREVIOUS_INSTANCE").map(Into::into);
-    // Release 0.2.13 waits for nobody, so it may come before the repair.
-    let repairs = seed.is_multiple_of(2) && previous.is_none();
-    let setups = [(); 3].map(|()| instance::Setup {
+    let repairs = seed % 4 != 3;
+    let setup = instance::Setup {
         url: String::new(),
         schema: site.name.clone(),
         is_encrypted,
         repairs,
-    });
-    drop(crate::ledger::Ledger::new(setups[0].database_at(&site.url()).create()).unwrap());
-    let mut faults = ACCIDENTS.to_vec();
-    // Release 0.2.13 does not withstand those.
-    faults.extend(OPERATIONS.iter().filter(|_| previous.is_none()));
+    };
+    drop(crate::ledger::Ledger::new(setup.database_at(&site.url()).create()).unwrap());
+    let mut faults = [&ACCIDENTS[..], &OPERATIONS].concat();
+    // Release 0.2.14 exits after a loss, and ignores a halt.
+    if previous.is_none() {
+        faults.extend(LOSSES);
+        faults.extend([Fault::LaggingStandby; 3].iter().filter(|_| repairs));
+    }
     // A pooler keeps its connections to the server, and has its own messages for a refused one.
     faults.retain(|it| !(is_pooled && matches!(it, Fault::CutOver | Fault::ConnectionLimit)));
-    faults.extend([Fault::LaggingStandby; 4].iter().filter(|_| repairs));
     let machines =
-        &setups.map(|setup| Machine::new(&site, setup, port, is_declared, previous.take()));
+        &[(); 3].map(|()| Machine::new(&site, setup.clone(), port, is_declared, previous.take()));
+    share_one_name(&site, machines);
     let (history, has_ended) = (&History::default(), &AtomicBool::new(false));
     let mut world = World {
         site,
         machines,
         history,
         random,
-        repairs,
+        setup,
         pooler,
     };
     thread::scope(|scope| {
@@ -94,6 +110,7 @@ fn run(site: Site, seed: u64) {
             eprintln!("seed {seed}: {fault:?}");
             world.inject(fault);
             world.check_recovery();
+            world.check_rescues(fault);
         }
     });
     let states = machines

@@ -6,7 +6,7 @@ use proposer::AbortReason;
 use proposer_testing::Flow;
 
 use crate::ledger::{Ledger, Written, try_write, write};
-use crate::support::{await_failure, await_lead, latest, site, until};
+use crate::support::{await_lead, await_rescue, latest, site, until};
 
 /// An election by an instance that runs, of which the leader is not told.
 const ELECTION: &str =
@@ -57,10 +57,10 @@ fn an_append_needs_the_writers_last_row() {
         let site = site!();
         let store = site.create();
         write(&store, "a");
-        write(&store, "b");
+        let last = write(&store, "b");
         site.sql(damage);
-        assert_refused(&try_write(&store, "c"));
-        assert!(await_failure(&store).contains("gone back in time"));
+        assert!(matches!(try_write(&store, "c"), Written::Aborted(_)));
+        await_rescue(&store, last);
         assert_eq!(
             site.number("select count(*) from statehouse_log where seq > 2"),
             0

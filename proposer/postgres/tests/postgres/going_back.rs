@@ -1,11 +1,14 @@
 //! A database that has lost acknowledged writes.
 
 use proposer::{HistoryError, Term};
+use proposer_postgres::Resume;
 use statehouse::prelude::*;
 use statehouse::store::Position;
 
 use crate::ledger::{Ledger, texts, write};
-use crate::support::{Site, await_failure, await_lead, latest, site};
+use crate::support::{
+    Site, await_halt, await_lead, await_rescue, hasty, latest, resume, site, until,
+};
 
 /// Writes what is going to be lost, in several terms. Returns its position and its greatest token.
 fn go_on(site: &Site) -> (Ledger, Position, Term) {
@@ -33,20 +36,24 @@ fn assert_begins_anew(store: &Ledger, lost: Position, token: Term) {
 fn an_outdated_standby_begins_an_epoch_even_without_a_witness() {
     for kept in [None, Some("kept")] {
         let site = site!(own_server);
-        let first = site.create();
+        let (proxy, database) = site.proxied();
+        let first = Ledger::new(database.create()).unwrap();
         kept.inspect(|text| _ = write(&first, text));
         drop(first);
-        let standby = site.server.standby("outdated");
-        standby.run("pg_ctl", &["promote"]);
+        let standby = site.promoted_standby();
         let (_, lost, token) = go_on(&site);
-        let store = Ledger::new(site.database_at(&site.url_at(standby.port())).open()).unwrap();
+        proxy.switch_to(standby.port());
+        let store = Ledger::new(database.options(hasty()).open()).unwrap();
         assert_eq!(latest(&store), Vec::from_iter(kept));
         assert_begins_anew(&store, lost, token);
+        until("the alert", || {
+            store.log_stats().unwrap().last_unwitnessed_epoch
+        });
     }
 }
 
 #[test]
-fn an_old_dump_in_the_same_server_begins_an_epoch_above_a_raised_term() {
+fn an_old_dump_in_the_same_server_needs_one_command_and_begins_an_epoch_above_a_raised_term() {
     let site = site!();
     let (source, first) = (Ledger::new(Loopback::new()).unwrap(), site.create());
     write(&source, "kept");
@@ -59,32 +66,26 @@ fn an_old_dump_in_the_same_server_begins_an_epoch_above_a_raised_term() {
     let (_, lost, token) = go_on(&site);
     site.server
         .run("psql", &["-Xq", "--set=ON_ERROR_STOP=1", &dump]);
-    assert_begins_anew(&site.open(), lost, token);
+    let store = site.open();
+    await_halt(&store, "a restored dump");
+    resume(&site.database(), Resume::Database);
+    assert_begins_anew(&store, lost, token);
 }
 
 /// The head stays in place, as after the snapshot of a running machine.
 #[test]
-fn an_instance_that_is_ahead_reports_the_loss_and_keeps_its_state_to_itself() {
+fn instances_that_are_ahead_halt_a_log_whose_head_is_in_place() {
     let site = site!();
     write(&site.create(), "kept");
     let (leader, lost, token) = go_on(&site);
     let follower = site.open();
     site.sql("delete from statehouse_log where seq > 1");
-    assert!(await_failure(&follower).contains(
-        "has gone back in time, and lacks writes that this instance has up to version 4"
-    ));
-    assert!(leader.view_latest().wait().is_err());
-    assert!(await_failure(&leader).contains("--allow-stale"));
-    let (saved, _) = leader
-        .backup()
-        .allow_stale()
-        .to_writer(Vec::new())
-        .wait()
-        .unwrap();
-
-    let store = site.open();
-    assert_eq!(latest(&store), ["kept"]);
-    assert_begins_anew(&store, lost, token);
-    store.restore(&*saved).unwrap();
-    assert_eq!(store.view().digest(), follower.view().digest());
+    for store in [&follower, &leader] {
+        await_halt(store, "it ends at version 1, and an instance had version 4");
+    }
+    await_rescue(&leader, lost.version);
+    resume(&site.database(), Resume::Database);
+    assert_eq!([latest(&leader), latest(&follower)], [["kept"]; 2]);
+    drop(follower);
+    assert_begins_anew(&leader, lost, token);
 }

@@ -197,6 +197,37 @@ fn the_settings_of_tls_mean_what_they_mean_to_libpq() {
     assert_refused(proposer_postgres::Database::new(&(site.url() + "?sslcert=a"), "s"), Settings, "both");
 }
 
+/// Linux leads the unspecified address to this machine, but it is no loopback address.
+#[cfg(target_os = "linux")]
+#[test]
+fn without_a_mode_a_remote_server_gets_no_password_unless_its_certificate_is_right() {
+    let (site, key) = (site!(own_server), KeyPair::generate().unwrap());
+    drop(site.create());
+    let open = |host: &str, query: &str| {
+        let url = site.url().replace("127.0.0.1", host);
+        Ledger::new(
+            site.database_at(&format!("{url}?hostaddr=0.0.0.0{query}"))
+                .open(),
+        )
+    };
+    let advice = "`sslrootcert=FILE` to the URL if its authority is not among the system's. `sslmode=require` encrypts without that \
+        check, and `sslmode=disable`";
+    assert_refused(open("db.test", ""), Unavailable, advice);
+    open("db.test", "&sslmode=disable").unwrap();
+
+    let certificate = parameters("db", &["db.test"], false)
+        .self_signed(&key)
+        .unwrap()
+        .pem();
+    site.server.write("root.crt", &certificate);
+    serve(&site, &certificate, &key, "scram-sha-256");
+    let root = format!("&sslrootcert={}/root.crt", site.server.dir().display());
+    assert_refused(open("db.test", ""), Unavailable, advice);
+    assert_refused(open("wrong.test", &root), Unavailable, advice);
+    open("db.test", &root).unwrap();
+    open("wrong.test", "&sslmode=require").unwrap();
+}
+
 /// The pooler gives each statement the next of its connections.
 #[test]
 fn writes_go_on_behind_a_pooler_that_the_url_does_not_declare() {

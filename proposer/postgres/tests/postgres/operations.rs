@@ -209,9 +209,8 @@ fn only_a_write_ends_a_problem_with_writes() {
         });
     }
     site.set(STANDBYS, "gone");
-    until("a stall", || {
-        (!pair.send(1, &format!("stalled{}", latest(&pair.stores[1]).len()))).then_some(())
-    });
+    let mut ids = (0..).map(|number| format!("stalled{number}"));
+    until("a stall", || (!pair.send(1, &ids.next()?)).then_some(()));
     for store in &pair.stores {
         await_problem(store, "synchronous standby");
     }

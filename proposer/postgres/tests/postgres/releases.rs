@@ -97,6 +97,7 @@ fn a_new_format_does_not_take_over_while_the_old_release_reconnects() {
     proxy.cut();
     // A failover empties this table, and an instance that is ahead then deposes the leader.
     site.sql("truncate statehouse_instance; update statehouse_head set leader = 0");
+    site.add_host(&site.server, site.server.port());
     until("a heartbeat", || {
         (new.cluster().unwrap().stats().members.len() == 1).then_some(())
     });

@@ -13,7 +13,7 @@ use statehouse::raft::testing::TestCluster;
 
 use crate::ledger::{Ledger, Written, backup, texts, try_write, write};
 use crate::support::{
-    Site, assert_refused, await_failure, await_lead, calm, latest, problems, site, until,
+    Site, assert_refused, await_lead, await_problem, calm, latest, problems, site, until,
 };
 
 const TABLES: &str =
@@ -352,12 +352,44 @@ fn an_instance_does_not_follow_the_tables_of_another_service() {
     let new = site.create();
     let term = await_lead(&new);
     assert!(!matches!(try_write(&old, "b"), Written::At(_)));
-    assert!(await_failure(&old).contains("another service"));
+    await_problem(&old, "another service");
+    assert_eq!(
+        old.failure(),
+        None,
+        "it may have the only copy of its state"
+    );
     write(&new, "c");
     assert_eq!(
         (texts(&old.view()), new.leading_term()),
         (vec!["a".to_owned()], Some(term))
     );
+}
+
+pub(crate) fn fixture(name: &str) -> String {
+    format!("{}/tests/fixtures/{name}.dump", env!("CARGO_MANIFEST_DIR"))
+}
+
+pub(crate) fn record_fixture(site: &Site, name: &str) {
+    let dump = site.server.run(
+        "pg_dump",
+        &["--no-owner", "--inserts", "--schema", &site.name],
+    );
+    let is_needed = |line: &&str| {
+        !["--", "SET ", "SELECT ", "\\", "CREATE SCHEMA"]
+            .iter()
+            .any(|it| line.starts_with(it))
+    };
+    let lines = dump
+        .lines()
+        .filter(is_needed)
+        .filter(|line| !line.is_empty());
+    fs::write(
+        fixture(name),
+        lines
+            .map(|line| line.replace(&format!("{}.", site.name), "") + "\n")
+            .collect::<String>(),
+    )
+    .unwrap();
 }
 
 /// `WRITE_FIXTURES=1` records the fixtures of a new format. Never record those of a released one again.
@@ -367,10 +399,7 @@ fn the_tables_of_format_1_open() {
         ("tables-1", None),
         ("tables-1-encrypted", Some(Key::from([1; 32]))),
     ] {
-        let (site, path) = (
-            site!(),
-            format!("{}/tests/fixtures/{name}.dump", env!("CARGO_MANIFEST_DIR")),
-        );
+        let site = site!();
         let database = key.into_iter().fold(site.database(), Database::key);
         if env::var_os("WRITE_FIXTURES").is_some() {
             let log = Arc::new(database.create());
@@ -379,32 +408,13 @@ fn the_tables_of_format_1_open() {
             log.compact_now().unwrap();
             write(&store, "in the log");
             store.close();
-            let dump = site.server.run(
-                "pg_dump",
-                &["--no-owner", "--inserts", "--schema", &site.name],
-            );
-            let is_needed = |line: &&str| {
-                !["--", "SET ", "SELECT ", "\\", "CREATE SCHEMA"]
-                    .iter()
-                    .any(|it| line.starts_with(it))
-            };
-            let lines = dump
-                .lines()
-                .filter(is_needed)
-                .filter(|line| !line.is_empty());
-            fs::write(
-                &path,
-                lines
-                    .map(|line| line.replace(&format!("{}.", site.name), "") + "\n")
-                    .collect::<String>(),
-            )
-            .unwrap();
+            record_fixture(&site, name);
             continue;
         }
         site.sql(&format!(
             "set role {}; {}",
             site.name,
-            fs::read_to_string(path).unwrap()
+            fs::read_to_string(fixture(name)).unwrap()
         ));
         let store = Ledger::new(database.open()).unwrap();
         await_lead(&store);

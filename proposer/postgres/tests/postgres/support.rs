@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use proposer::{DatabaseProblem, StartError};
-use proposer_postgres::{Database, PostgresOptions};
+use proposer::{DatabaseProblem, StartError, Version};
+use proposer_postgres::{Database, PostgresOptions, Resume, probe};
 use proposer_testing::{PostgresServer, Proxy};
 
 use crate::ledger::{Ledger, texts};
@@ -44,6 +44,13 @@ pub(crate) struct Site {
 pub(crate) fn calm() -> PostgresOptions {
     let mut options = PostgresOptions::default();
     (options.lease, options.timeout) = (PATIENCE, PATIENCE);
+    options
+}
+
+/// For tests that wait for a lease, but in which no instance may be taken for dead.
+pub(crate) fn steady() -> PostgresOptions {
+    let mut options = calm();
+    options.lease = Duration::from_secs(10);
     options
 }
 
@@ -150,6 +157,29 @@ impl Site {
         self.server.sql("select pg_reload_conf()");
     }
 
+    /// Lets a port stand for the name under which the last leader has reached a server.
+    pub(crate) fn add_host(&self, server: &PostgresServer, port: u16) {
+        let schema = &self.name;
+        server.sql(&format!(
+            "update {schema}.statehouse_home set hosts = hosts || '127.0.0.1:{port}'::text"
+        ));
+    }
+
+    /// Returns a promoted standby, which lacks all later writes.
+    pub(crate) fn promoted_standby(&self) -> PostgresServer {
+        let standby = self.server.standby("outdated");
+        standby.promote();
+        standby
+    }
+
+    /// Like [`promoted_standby`](Self::promoted_standby), but it looks like a recovery from a backup, so no repair writes there.
+    pub(crate) fn recovered_copy(&self) -> PostgresServer {
+        let copy = self.promoted_standby();
+        copy.crash();
+        copy.resume();
+        copy
+    }
+
     /// Starts a standby for which each commit waits.
     pub(crate) fn synchronous_standby(&self) -> PostgresServer {
         let standby = self.server.standby("next");
@@ -239,6 +269,41 @@ pub(crate) fn await_problem(store: &Ledger, cause: &str) {
             .any(|it| it.contains(cause))
             .then_some(())
     });
+}
+
+/// Waits until an instance shows the halt, and refuses a linearizable read for it.
+#[track_caller]
+pub(crate) fn await_halt(store: &Ledger, cause: &str) {
+    await_problem(store, cause);
+    let error = store.view_latest().wait().unwrap_err().to_string();
+    assert!(
+        error.contains("the log is halted") && error.contains("`resume`"),
+        "{error}"
+    );
+    assert!(store.log_stats().unwrap().is_halted && store.leading_term().is_none());
+}
+
+/// Waits until an instance hears of a rescued state with this version.
+#[track_caller]
+pub(crate) fn await_rescue(store: &Ledger, version: Version) {
+    let versions = || store.log_stats().unwrap().rescued_versions;
+    until("the rescue", || versions().contains(&version).then_some(()));
+}
+
+/// Ends a halt, as the subcommand does.
+#[track_caller]
+pub(crate) fn resume(database: &Database, choice: Resume) {
+    Ledger::new(database.resume(choice)).unwrap().close();
+}
+
+/// Returns the texts of a rescued state.
+#[track_caller]
+pub(crate) fn rescued_texts(database: &Database, version: Version) -> Vec<String> {
+    texts(
+        &Ledger::new(probe::preview(database, Some(version)))
+            .unwrap()
+            .view(),
+    )
 }
 
 /// Returns the texts after a linearizable read.

@@ -117,8 +117,7 @@ impl AdminCommand {
         if matches!(self, Self::Backup { file, .. } if input::is_stdin(file))
             && io::stdout().is_terminal()
         {
-            let what = "a terminal would damage the backup; redirect the output, and give `kubectl exec` or `docker exec` no `-t`";
-            exit_with(Err(what.into()));
+            exit_with(Err(input::TERMINAL_OUTPUT.into()));
         }
         exit_with(self.run(socket, io::stdout().lock()))
     }

@@ -125,6 +125,9 @@ impl Status {
             };
             Some(format!("member {} at {} {what}", it.id, it.address))
         });
+        let rescued = log.iter().flat_map(|it| &it.rescued_versions).map(|version| {
+            format!("the database has lost writes, and keeps a rescued state of version {version}; the subcommand `resume` shows it")
+        });
         Self {
             has_state: view.has_state(),
             version: view.version().get(),
@@ -136,6 +139,7 @@ impl Status {
                 .flatten()
                 .chain(of_instance)
                 .chain(of_members)
+                .chain(rescued)
                 .collect(),
             log: log.map(|log| Log {
                 bytes: log.bytes,

@@ -2,9 +2,12 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args};
 use proposer::MemberId;
 
+use crate::prefix::Prefix;
 use crate::settings::values::{Secret, line, mebibytes, member, path, text, variable};
 
 const QUOTA_MIB: u32 = 32;
@@ -38,7 +41,7 @@ pub(super) struct Flags {
     // It keeps a final line break, because only the database knows whether a log has that name.
     #[arg(long, env = variable("DATABASE_SCHEMA"), value_name = "NAME", global = true, help_heading = POSTGRES)]
     pub(super) database_schema: Option<String>,
-    /// The password. Prefer the variable or a file, because other users can see a flag
+    /// The password. Only the variable may have one, because other users can see a flag
     #[arg(long, env = variable("DATABASE_PASSWORD"), value_name = "TEXT", global = true, help_heading = POSTGRES)]
     #[arg(hide_env_values = true, allow_hyphen_values = true)]
     pub(super) database_password: Option<Secret>,
@@ -46,7 +49,7 @@ pub(super) struct Flags {
     #[arg(long, env = variable("DATABASE_PASSWORD_FILE"), value_name = "FILE", global = true, help_heading = POSTGRES)]
     #[arg(value_parser = path(""))]
     pub(super) database_password_file: Option<PathBuf>,
-    /// Write this many seconds of writes again if a failover has lost them. Stop all instances before a deliberate recovery. Default: 0
+    /// Write this many seconds of writes again if a failover has lost them. With 0, each loss halts the log. Default: 60
     #[arg(long, env = variable("DATABASE_REPAIR_SECONDS"), value_parser = text(""), value_name = "SECONDS", help_heading = POSTGRES)]
     pub(super) database_repair_seconds: Option<String>,
 
@@ -72,6 +75,38 @@ pub(super) struct Flags {
 }
 
 impl Flags {
+    /// Each user of a machine can read the arguments of its processes.
+    pub(super) fn refuse_visible_password(
+        &self,
+        matches: &ArgMatches,
+        prefix: &Prefix,
+    ) -> Result<(), clap::Error> {
+        let is_flag = |id| matches.value_source(id) == Some(ValueSource::CommandLine);
+        let flag = if self.database_password.is_some() && is_flag("database_password") {
+            "database-password"
+        } else if self.has_password_in_url() && is_flag("database_url") {
+            "database-url"
+        } else {
+            return Ok(());
+        };
+        let what = format!(
+            "`--{flag}` has a password, which each user of this machine can read; set the variable {} instead, or use \
+             `--database-password-file`\n",
+            prefix.variable(flag)
+        );
+        Err(clap::Error::raw(ErrorKind::ValueValidation, what))
+    }
+
+    /// An unusable URL has its own error later.
+    fn has_password_in_url(&self) -> bool {
+        #[cfg(feature = "postgres")]
+        if let Some(url) = &self.database_url {
+            return proposer_postgres::Database::new(&url.0, "any")
+                .is_ok_and(|it| it.has_password_in_url());
+        }
+        false
+    }
+
     /// An empty flag has overridden its variable, and now counts as not set.
     pub(super) fn remove_empty(&mut self) {
         for path in [

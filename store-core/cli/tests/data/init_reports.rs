@@ -57,7 +57,8 @@ fn init_names_its_place_and_the_fields_that_it_drops() {
         let url = format!("postgres://jobs@127.0.0.1:{}/postgres", server.port());
         let flags = format!("--database-url {url} --database-schema jobs");
         assert_has(&refusal(&settings(&site, &flags)), "set DATABASE_PASSWORD");
-        let flags = format!("{flags} --database-password sesame");
+        std::fs::write(site.path("password"), "sesame").unwrap();
+        let flags = format!("{flags} --database-password-file ./password");
         logs.push((settings(&site, &flags), "./later", "place schema \"jobs\""));
     }
     for (settings, source, place) in logs {

@@ -5,6 +5,7 @@ mod backups;
 mod better_files;
 mod damage;
 mod fields;
+mod halts;
 mod import;
 mod init_reports;
 mod member_settings;

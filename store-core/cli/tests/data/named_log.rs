@@ -142,9 +142,10 @@ fn an_instance_is_reached_through_each_host_of_its_database_and_no_other() {
         return;
     };
     server.sql("create role jobs login superuser password 'sesame'");
+    std::fs::write(site.path("password"), "sesame").unwrap();
     let flags = |port, database, schema| {
         format!(
-            "--database-url postgres://jobs:sesame@127.0.0.1:{port}/{database} --database-schema {schema}"
+            "--database-url postgres://jobs@127.0.0.1:{port}/{database} --database-password-file ./password --database-schema {schema}"
         )
     };
     let [live, trial] = ["live", "trial"].map(|schema| flags(server.port(), "postgres", schema));

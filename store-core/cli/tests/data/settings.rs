@@ -92,7 +92,11 @@ fn no_setting_of_another_log_is_ignored() {
         ),
         ("A log on several members", "--members 1=a:1"),
     ];
-    for flag in program.get_arguments() {
+    // No log takes a password from a flag.
+    for flag in program
+        .get_arguments()
+        .filter(|it| it.get_id() != "database_password")
+    {
         let (name, heading) = (flag.get_long().unwrap(), flag.get_help_heading().unwrap());
         // Members have a directory, too.
         let fits =
@@ -111,22 +115,11 @@ fn no_setting_of_another_log_is_ignored() {
 
 #[test]
 fn incomplete_or_ambiguous_settings_are_refused() {
-    let (site, url) = (
-        Site::new(),
-        "--database-url postgres://me:sesame@%2Fnone/app",
-    );
+    let (site, url) = (Site::new(), "--database-url postgres://me@%2Fnone/app");
     for (flags, expected) in [
         (String::new(), "no log is chosen"),
         ("--members 1=a:1".to_owned(), "set `--address`"),
         (url.to_owned(), "set `--database-schema`"),
-        (
-            format!("{url} --database-schema a --database-password b"),
-            "the URL has a password",
-        ),
-        (
-            format!("{url} --database-password a --database-password-file b"),
-            "contradicts",
-        ),
     ] {
         assert_has(&refusal(&settings(&site, &flags)), expected);
     }

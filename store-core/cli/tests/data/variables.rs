@@ -199,14 +199,58 @@ fn no_schema_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
 
     // Both logs exist, so the line break tells them apart.
     run("jobs|init", "old");
-    let flags =
-        format!("--database-url {url} --database-password sesame --admin-socket ./admin.sock");
+    fs::write(site.path("password"), "sesame").unwrap();
+    let flags = format!(
+        "--database-url {url} --database-password-file ./password --admin-socket ./admin.sock"
+    );
     let open =
         |name| settings(&site, &format!("{flags} --database-schema {name}")).open::<Tables>();
     for (name, expected) in [("old", "nothing was done"), ("new", "schema \"new\"")] {
         let _open = open(name).unwrap();
         assert_has(&run("jobs|status", &format!("{name}\n")), expected);
     }
+}
+
+#[test]
+fn a_password_comes_from_a_variable_or_a_file_and_never_from_a_flag() {
+    let site = site_or_program();
+    let url = "postgres://me:sesame@%2Fnone/app";
+    for (flag, advice) in [
+        (
+            "--database-password=sesame",
+            "set the variable DATABASE_PASSWORD",
+        ),
+        (
+            &format!("--database-url={url}"),
+            "set the variable DATABASE_URL",
+        ),
+        (
+            "--database-url=host=/none password=sesame",
+            "set the variable DATABASE_URL",
+        ),
+    ] {
+        for words in [format!("jobs|{flag}"), format!("jobs|init|{flag}")] {
+            let output = run(&site, &words, &[]);
+            assert!(
+                output.contains(advice) && !output.contains("sesame"),
+                "{output}"
+            );
+        }
+    }
+    let variables = [
+        ("DATABASE_URL", url),
+        ("DATABASE_SCHEMA", "a"),
+        ("DATABASE_PASSWORD", "b"),
+    ];
+    assert_has(&run(&site, "jobs", &variables), "the URL has a password");
+    assert_has(
+        &run(&site, "jobs|--database-password-file=b", &variables),
+        "contradicts",
+    );
+    assert_has(
+        &run(&site, "jobs|--database-password=", &variables),
+        "/none",
+    );
 }
 
 #[test]

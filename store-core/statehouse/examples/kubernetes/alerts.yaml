@@ -15,6 +15,18 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Commands through {{ $labels.instance }} fail. `status` shows why.
+      - alert: JobsLogHalted
+        # A repair may end a halt within seconds.
+        expr: store_log_halted{job="jobs"} == 1
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: The database of {{ $labels.instance }} has lost writes or is a copy, so the log is halted. Run `resume`.
+      - alert: JobsStateRescued
+        expr: max(store_rescued_states{job="jobs"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The database has lost writes, and keeps a state that has them. `resume` shows it.
       - alert: JobsMemberAway
         # Only voters count, and only as the pods that know a leader see them.
         expr: |
@@ -68,16 +80,11 @@ groups:
         annotations:
           summary: The database has restarted or failed over, or the service was restored.
       - alert: JobsWritesMayBeLost
-        # An instance that has lost writes exits, and each start has a new ID.
-        expr: |
-          count(count by (epoch) (last_over_time(store_epoch_info{job="jobs", epoch!="0"}[15m]))) > 1
-          and count(count by (member) (last_over_time(raft_member_voter{job="jobs"}[15m])))
-            > count(count by (member) (raft_member_voter{job="jobs"}))
-          and on () store_instance_problems{job="jobs"}
-        for: 1m
+        # The database stores this time, so the alert also fires after an outage of any length.
+        expr: time() - max(store_unwitnessed_epoch_timestamp_seconds{job="jobs"}) < 3600
         labels: { severity: critical }
         annotations:
-          summary: An instance has ended near the beginning of an epoch, so the database may have lost writes.
+          summary: The last leader has not survived a restart or a failover of the database, so nobody can tell whether writes are lost.
       - alert: JobsMembersDiffer
         expr: max by (member, table) (raft_member_differs{job="jobs"}) == 1
         labels: { severity: critical }

@@ -71,7 +71,6 @@ spec:
               valueFrom:
                 secretKeyRef: { name: jobs-database, key: schema }
             - { name: DATABASE_PASSWORD_FILE, value: /database/password }
-            - { name: DATABASE_REPAIR_SECONDS, value: "60" }
             - { name: QUOTA_MIB, value: "32" }
             - { name: ADMIN_SOCKET, value: /run/jobs/admin.sock }
             - { name: MALLOC_ARENA_MAX, value: "2" }

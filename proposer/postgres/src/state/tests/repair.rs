@@ -6,25 +6,19 @@ use crate::tables::row::StoredRow;
 const WINDOW: u64 = 60;
 
 impl Script {
-    /// Another instance leads, and this one has just started.
-    fn repairing() -> Self {
-        Self::start(&PostgresOptions {
-            repair_window: Some(Duration::from_secs(WINDOW)),
-            ..PostgresOptions::default()
-        })
-    }
-
     /// Lets the next read find one further row, of this size.
-    fn read_row(&mut self, bytes: i64) {
+    pub(super) fn read_row(&mut self, bytes: i64) {
         self.state.hear_news(&mut self.effects);
         let Action::Read(last) = self.next() else {
             panic!("it does not read");
         };
         let cursor = Cursor {
             seq: last.seq + 1,
+            version: last.version + 1,
             total: last.total + bytes,
             ..last
         };
+        self.rows.push(cursor);
         let mut batch = self.batch(last);
         batch.head.last_seq = cursor.seq;
         batch.rows.push(LogRow {
@@ -40,11 +34,13 @@ impl Script {
             data: [1].into(),
         });
         self.state.read(batch, self.now, &mut self.effects).unwrap();
+        self.applied.version = self.applied.version.next();
+        self.applied.term = Term::new(5);
         assert!(matches!(self.run(), Action::Wait(_)));
     }
 
     /// The heartbeats and the reads go on.
-    fn poll_for(&mut self, seconds: u64) {
+    pub(super) fn poll_for(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.pass(1);
             assert!(matches!(self.run(), Action::Wait(_)));
@@ -57,7 +53,8 @@ impl Script {
         self.pass(1);
         match self.run() {
             Action::Repair(lost) => lost.rows.iter().map(|it| it.cursor.seq).collect(),
-            _ => Vec::new(),
+            Action::Halt { .. } => Vec::new(),
+            _ => panic!("it neither repairs nor halts"),
         }
     }
 }
@@ -65,7 +62,7 @@ impl Script {
 #[test]
 fn only_the_rows_of_the_window_are_written_again() {
     for (last_seq, repaired) in [(0, vec![]), (1, vec![2])] {
-        let mut script = Script::repairing();
+        let mut script = Script::follower();
         script.read_row(1);
         script.poll_for(2);
         script.read_row(1);
@@ -76,7 +73,7 @@ fn only_the_rows_of_the_window_are_written_again() {
 
 #[test]
 fn a_row_is_as_old_as_the_last_complete_read() {
-    let mut script = Script::repairing();
+    let mut script = Script::follower();
     script.now += Duration::from_secs(WINDOW + 1);
     script.read_row(1);
     assert_eq!(script.fail_over(0), [0; 0]);
@@ -84,7 +81,7 @@ fn a_row_is_as_old_as_the_last_complete_read() {
 
 #[test]
 fn the_outage_does_not_count_in_the_window() {
-    let mut script = Script::repairing();
+    let mut script = Script::follower();
     script.read_row(1);
     script.now += Duration::from_hours(24);
     assert_eq!(script.fail_over(0), [1]);
@@ -92,7 +89,7 @@ fn the_outage_does_not_count_in_the_window() {
 
 #[test]
 fn a_statement_carries_five_mebibytes_and_a_failed_one_is_repeated_after_a_pause() {
-    let mut script = Script::repairing();
+    let mut script = Script::follower();
     (0..7).for_each(|_| script.read_row(1 << 20));
     assert_eq!(script.fail_over(0), [1, 2, 3, 4, 5]);
     assert_eq!(script.fail_over(5), [6, 7]);
@@ -104,44 +101,93 @@ fn a_statement_carries_five_mebibytes_and_a_failed_one_is_repeated_after_a_pause
 }
 
 #[test]
+fn each_condition_alone_turns_a_repair_into_a_halt() {
+    let changes: [fn(&mut Findings); 4] = [
+        |it| it.has_streamed = false,
+        |it| it.uptime = Duration::from_secs(10),
+        |it| it.is_signed = false,
+        |it| it.has_recovery_target = true,
+    ];
+    for change in changes {
+        let mut script = Script::follower();
+        script.read_row(1);
+        script.poll_for(10);
+        assert_eq!(script.fail_over(0), [1]);
+        change(&mut script.findings);
+        assert_eq!(script.fail_over(0), [0; 0]);
+    }
+}
+
+#[test]
+fn the_rows_must_continue_the_servers_last_one() {
+    let mut script = Script::follower();
+    (0..3).for_each(|_| script.read_row(1));
+    script.rows[1].stamp = 7;
+    assert_eq!(script.fail_over(1), [0; 0]);
+}
+
+#[test]
 fn the_others_wait_a_lease_for_the_last_leader_without_spinning() {
-    for lacks_rows in [false, true] {
-        let mut script = Script::repairing();
-        if lacks_rows {
-            script.read_row(17 << 20);
+    let mut script = Script::follower();
+    script.is_other_able = false;
+    script.standby_rows = Some(0);
+    script.ask();
+    script.poll_for(4);
+    // Another instance has repaired, and later a read fails.
+    script.head.0 += 1;
+    script.poll_for(4);
+    script
+        .state
+        .fail(Error::stopped(), script.now, &mut script.effects);
+    script.poll_for(5);
+    assert!(script.answers().is_empty() && script.problems().contains("may still bring"));
+    script.pass(1);
+    assert!(matches!(
+        script.run(),
+        Action::Elect {
+            is_unwitnessed: false,
+            ..
         }
-        script.is_other_able = false;
-        script.standby_rows = Some(0);
-        let read = Confirmation::new(drop);
-        let effects = &mut script.effects;
-        script.state.ask(None, read, script.now, effects);
-        script.poll_for(4);
-        // Another instance has repaired, and later a read fails.
-        script.head.0 += 1;
-        script.poll_for(4);
-        let error = Error::stopped();
-        script.state.fail(error, script.now, &mut script.effects);
-        script.poll_for(5);
-        assert!(script.effects.answers.is_empty() && script.problems().contains("last leader"));
-        script.pass(1);
-        match script.run() {
-            Action::Elect { .. } => assert!(!lacks_rows && script.effects.answers.len() == 1),
-            action => assert!(lacks_rows && matches!(action, Action::Depose(_))),
+    ));
+    assert_eq!(script.answers(), [true]);
+}
+
+/// The standby may lack an election, so its head may name the wrong leader, or none.
+#[test]
+fn after_a_promotion_everybody_waits_unless_all_that_can_have_led_have_reported() {
+    for leader in [OWN, 0] {
+        for (outage, other_lag, has_streamed, wait) in [
+            (0, 0, true, 2),
+            (0, -1, true, 6),
+            (5, 0, true, 6),
+            (5, -1, false, 1),
+        ] {
+            let mut script = Script::follower();
+            script.head = (6, leader);
+            script.findings.has_streamed = has_streamed;
+            script.other_lag = other_lag;
+            script.now += Duration::from_secs(outage);
+            script.standby_rows = Some(0);
+            script.poll_for(wait - 1);
+            script.pass(1);
+            script.win();
         }
     }
 }
 
 #[test]
-fn nobody_waits_for_itself_or_for_a_leader_that_has_given_up_or_without_a_window() {
-    for (mut script, leader) in [
-        (Script::repairing(), OWN),
-        (Script::repairing(), 0),
-        (Script::follower(), OTHER),
-    ] {
-        script.head = (6, leader);
-        script.is_other_able = false;
-        script.standby_rows = Some(0);
-        script.pass(1);
-        script.win();
-    }
+fn a_fresh_instance_waits_a_lease_and_cannot_vouch_for_the_log() {
+    let mut script = Script::new(&PostgresOptions::default());
+    script.head = (5, 0);
+    script.standby_rows = Some(0);
+    script.state.end_start();
+    script.poll_for(5);
+    script.pass(1);
+    assert!(matches!(
+        script.run(),
+        Action::Elect {
+            is_unwitnessed: true,
+            ..
+        }
+    ));
 }

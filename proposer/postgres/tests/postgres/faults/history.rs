@@ -24,7 +24,7 @@ struct Seen {
     lines: BTreeMap<u64, (u64, String)>,
     reads: u64,
     /// The versions that the server has lost.
-    lost: Range<u64>,
+    lost: Vec<Range<u64>>,
     /// While a standby lags, the number of large commands that the limit of the repair still allows.
     large_left: Option<u32>,
     violations: Vec<String>,
@@ -55,7 +55,7 @@ impl History {
     /// The next epoch begins at least a billion versions after `kept`.
     pub(super) fn begin_loss(&self, kept: u64) {
         let mut seen = self.seen();
-        seen.lost = kept + 1..kept + 1_000_000_000;
+        seen.lost.push(kept + 1..kept + 1_000_000_000);
         seen.floor.losses += 1;
     }
 
@@ -74,9 +74,17 @@ impl History {
         seen.large_left = None;
     }
 
-    pub(super) fn is_failing_over(&self) -> bool {
-        let floor = self.seen().floor;
-        floor.losses % 2 == 1 || floor.repairs % 2 == 1
+    /// Checks that a rescued state has each acknowledged line of the last loss.
+    pub(super) fn assert_rescued(&self, lines: &[String]) {
+        let seen = self.seen();
+        for (version, (number, text)) in seen.lines.range(seen.lost.last().unwrap().clone()) {
+            let found = lines.get(usize::try_from(*number).unwrap());
+            assert_eq!(
+                found.map(|it| it.trim_end()),
+                Some(&**text),
+                "version {version} is not rescued"
+            );
+        }
     }
 
     pub(super) fn assert_sound(&self) {
@@ -142,14 +150,14 @@ impl History {
             let found = lines.get(usize::try_from(*number).unwrap());
             assert_eq!(
                 found == Some(text),
-                !seen.lost.contains(version),
+                !seen.is_lost(*version),
                 "line {number}, `{text}`, of version {version}"
             );
         }
-        let lost = seen.lines.range(seen.lost.clone()).count();
+        let lost = seen.lines.keys().filter(|it| seen.is_lost(**it)).count();
         assert!(lost > 0 && seen.reads > 0, "the run has shown too little");
         format!(
-            "{} commands, of which the outdated standby has lost {lost}, and {} reads",
+            "{} commands, of which the log has lost {lost}, and {} reads",
             seen.lines.len(),
             seen.reads
         )
@@ -157,6 +165,10 @@ impl History {
 }
 
 impl Seen {
+    fn is_lost(&self, version: u64) -> bool {
+        self.lost.iter().any(|it| it.contains(&version))
+    }
+
     fn allow_large(&mut self) -> bool {
         let is_allowed = self.large_left != Some(0);
         self.large_left = self.large_left.map(|left| left.saturating_sub(1));

@@ -12,14 +12,14 @@ use statehouse::prelude::*;
 use statehouse::service::{CommandOptions, while_leading};
 
 use crate::ledger::{Ledger, Line, Tables, add_line, texts};
-use crate::support::{PATIENCE, hasty, problems, until};
+use crate::support::{hasty, problems, until};
 
 /// The environment variable with the [`Setup`].
 pub(super) const SETUP: &str = "INSTANCE_SETUP";
 /// A line that ends with this also pads the first line with spaces, so that its transaction takes two rows. The next one removes them.
 pub(super) const LARGE: char = 'L';
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Setup {
     pub(super) url: String,
     pub(super) schema: String,
@@ -31,11 +31,9 @@ impl Setup {
     pub(super) fn database_at(&self, url: &str) -> Database {
         let mut options = hasty();
         options.compaction = CompactionLimit::Fixed(30_000);
-        if self.repairs {
-            options.repair_window = Some(PATIENCE);
-            // The last leader must reach the new server within a lease, on a busy machine, too.
-            options.lease *= 3;
-        }
+        options.repair_window.take_if(|_| !self.repairs);
+        // The last leader must reach the new server within a lease, on a busy machine, too.
+        options.lease *= 3;
         let database = Database::new(url, &self.schema).unwrap().options(options);
         self.is_encrypted
             .then(|| Key::from([1; 32]))

@@ -1,18 +1,23 @@
-//! The faults, and the rules for what follows them: one server, progress, truth, no false alarm, and no loss that a repair can prevent.
+//! The faults, and the rules for what follows them: one server, progress, truth, and no false alarm.
+//!
+//! Each acknowledged write that a surviving instance holds stays in the log or in a rescued state. Nobody resumes the log after any other
+//! fault than a recovery, so a needless halt ends the progress.
 
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use proposer::testing::Random;
+use proposer_postgres::{Database, Resume, probe};
 use proposer_testing::{Flow, Pooler, PostgresServer};
 use rustix::process::Signal;
 
 use super::CLIENTS;
 use super::history::History;
-use super::instance::Request;
+use super::instance::{Request, Setup};
 use super::machine::Machine;
-use crate::support::{PASSWORD, STANDBYS, Site, until};
+use crate::ledger::Ledger;
+use crate::support::{PASSWORD, STANDBYS, Site, rescued_texts, until};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Fault {
@@ -25,6 +30,8 @@ pub(super) enum Fault {
     SynchronousStandby,
     OutdatedStandby,
     LaggingStandby,
+    Recovery(Resume),
+    LateSurvivor,
     CutOver,
     MissingStandby,
     ConnectionLimit,
@@ -44,6 +51,13 @@ pub(super) const ACCIDENTS: [Fault; 8] = [
     Fault::OutdatedStandby,
 ];
 
+/// The faults in which instances survive with writes that no repair may restore.
+pub(super) const LOSSES: [Fault; 3] = [
+    Fault::Recovery(Resume::Rescued),
+    Fault::Recovery(Resume::Database),
+    Fault::LateSurvivor,
+];
+
 /// The faults in which only a part of an instance or of the server stops working.
 pub(super) const OPERATIONS: [Fault; 6] = [
     Fault::CutOver,
@@ -59,7 +73,7 @@ pub(super) struct World<'a> {
     pub(super) machines: &'a [Machine; 3],
     pub(super) history: &'a History,
     pub(super) random: Random,
-    pub(super) repairs: bool,
+    pub(super) setup: Setup,
     /// That of the current server, if the instances use one.
     pub(super) pooler: Option<Pooler>,
 }
@@ -70,19 +84,13 @@ pub(super) fn pooler_of(site: &Site) -> Option<Pooler> {
 }
 
 impl World<'_> {
-    /// Waits for some commands that begin after this call. Only a loss of writes may end an instance.
+    /// Waits for some commands that begin after this call. No fault may end an instance.
     fn progress(&self) {
         let goal = self.history.acknowledged() + CLIENTS + 20;
         until("progress", || {
             self.history.assert_sound();
             for machine in self.machines {
-                if let Some(why) = machine.failure() {
-                    assert!(
-                        why.contains("gone back in time") && self.history.is_failing_over(),
-                        "{why}"
-                    );
-                    machine.restart();
-                }
+                assert_eq!(machine.failure(), None);
             }
             (self.history.acknowledged() >= goal).then_some(())
         });
@@ -98,6 +106,29 @@ impl World<'_> {
                     machine.problems().filter(String::is_empty)
                 });
             }
+        }
+    }
+
+    fn database(&self) -> Database {
+        self.setup.database_at(&self.site.url())
+    }
+
+    /// Checks and deletes the states that a fault has made the instances rescue.
+    pub(super) fn check_rescues(&self, fault: Fault) {
+        let database = self.database();
+        let (_, rescued) = probe::doubts(&database).unwrap();
+        match fault {
+            Fault::Recovery(Resume::Database) | Fault::LateSurvivor => {
+                let newest = rescued.last().expect("no state is rescued");
+                self.history
+                    .assert_rescued(&rescued_texts(&database, newest.version));
+            }
+            // A follower may have had a row whose outcome the leader has not learned.
+            Fault::Recovery(Resume::Rescued) | Fault::LaggingStandby => {}
+            _ => assert!(rescued.is_empty(), "{rescued:?}"),
+        }
+        for state in rescued {
+            probe::delete_rescued(&database, state.version).unwrap();
         }
     }
 
@@ -149,11 +180,13 @@ impl World<'_> {
                 let standby = self.site.synchronous_standby();
                 self.progress();
                 self.site.server.crash();
-                standby.run("pg_ctl", &["promote"]);
+                standby.promote();
                 self.switch_to(standby);
             }
             Fault::OutdatedStandby => self.lose_writes(),
             Fault::LaggingStandby => self.repair_writes(),
+            Fault::Recovery(choice) => self.recover(choice),
+            Fault::LateSurvivor => self.come_late(),
             Fault::CutOver => self.cut_over(),
             Fault::MissingStandby => self.lose_standby(),
             Fault::ConnectionLimit => self.limit_connections(),
@@ -192,7 +225,7 @@ impl World<'_> {
         until("the standby", || {
             (standby.sql(&has_all) == "t").then_some(())
         });
-        standby.run("pg_ctl", &["promote"]);
+        standby.promote();
         for machine in self.machines {
             machine.spare.switch_to(standby.port());
             machine.spare.set(Flow::Open);
@@ -213,12 +246,7 @@ impl World<'_> {
             await_problem(machine, "commits no write");
         }
         for machine in self.machines {
-            until("a read", || machine.read());
-            assert_ne!(
-                until("the problems", || machine.problems()),
-                "",
-                "a read has ended the problem"
-            );
+            assert_eq!(machine.read(), None, "a read without the standby");
         }
         self.site.set(STANDBYS, "");
     }
@@ -241,21 +269,67 @@ impl World<'_> {
             .sql(&format!("alter role {role} connection limit -1"));
     }
 
-    fn lose_writes(&mut self) {
-        let standby = self.site.server.standby("outdated");
-        standby.run("pg_ctl", &["promote"]);
-        let kept = standby.sql(&format!(
+    /// Returns the last version of a copy, once the service has gone beyond it.
+    fn leave_behind(&self, copy: &PostgresServer) -> u64 {
+        let kept = copy.sql(&format!(
             "select max(version) from {}.statehouse_log",
             self.site.name
         ));
         self.progress();
-        self.history.begin_loss(kept.parse().unwrap());
+        kept.parse().unwrap()
+    }
+
+    /// No instance survives, so nobody can tell.
+    fn lose_writes(&mut self) {
+        let standby = self.site.promoted_standby();
+        self.history.begin_loss(self.leave_behind(&standby));
         self.site.server.crash();
-        let has_witnesses = self.random.one_in(2) && !self.repairs;
-        let witnesses = self.machines.iter().filter(|_| !has_witnesses);
-        witnesses.clone().for_each(|machine| machine.stop(true));
+        self.machines.iter().for_each(|machine| machine.stop(true));
         self.switch_to(standby);
-        witnesses.for_each(Machine::restart);
+        self.machines.iter().for_each(Machine::restart);
+        self.end_failover();
+    }
+
+    /// The log halts, and no read succeeds until the command.
+    fn recover(&mut self, choice: Resume) {
+        let copy = self.site.recovered_copy();
+        let kept = self.leave_behind(&copy);
+        match choice {
+            Resume::Rescued => self.history.begin_repair(),
+            Resume::Database => self.history.begin_loss(kept),
+        }
+        self.site.server.crash();
+        self.fail_over_to(copy);
+        let leader = &self.machines[self.leader()];
+        await_problem(leader, "is rescued");
+        if self.random.one_in(2) {
+            leader.restart();
+        }
+        for machine in self.machines {
+            await_problem(machine, "the log is halted");
+            assert_eq!(machine.read(), None, "a read on a halted log");
+        }
+        // A follower may still be rescuing a row whose outcome the leader has not learned.
+        until("the command", || {
+            Ledger::new(self.database().resume(choice)).ok()
+        })
+        .close();
+        self.end_failover();
+    }
+
+    /// The only survivor comes after the others have gone on.
+    fn come_late(&mut self) {
+        let copy = self.site.recovered_copy();
+        self.history.begin_loss(self.leave_behind(&copy));
+        self.site.server.crash();
+        let leader = self.leader();
+        let [leader, fresh @ ..] = [0, 1, 2].map(|at| &self.machines[(leader + at) % 3]);
+        leader.proxy.set(Flow::Refused);
+        fresh.iter().for_each(|it| it.stop(true));
+        self.switch_to(copy);
+        fresh.into_iter().for_each(Machine::restart);
+        self.progress();
+        leader.proxy.set(Flow::Open);
         self.end_failover();
     }
 
@@ -263,10 +337,16 @@ impl World<'_> {
     fn repair_writes(&mut self) {
         let standby = self.site.server.standby("lagging");
         self.history.begin_lag();
-        standby.run("pg_ctl", &["promote"]);
+        standby.promote();
         self.progress();
         self.history.begin_repair();
         self.site.server.crash();
+        self.fail_over_to(standby);
+        self.end_failover();
+    }
+
+    /// The last leader survives. Each other instance may be replaced, and may come first.
+    fn fail_over_to(&mut self, standby: PostgresServer) {
         let leader = self.leader();
         let [leader, one, other] = [0, 1, 2].map(|at| &self.machines[(leader + at) % 3]);
         let fresh: Vec<_> = [one, other]
@@ -279,10 +359,8 @@ impl World<'_> {
         leader.proxy.set(Flow::Refused);
         self.switch_to(standby);
         fresh.into_iter().for_each(Machine::restart);
-        // The others may come first.
         thread::sleep(Duration::from_millis(self.random.number() % 800));
         leader.proxy.set(Flow::Open);
-        self.end_failover();
     }
 
     fn end_failover(&self) {

@@ -22,7 +22,7 @@ const SYSTEMS: [&str; 5] = [
     "transaction",
     "the log",
     "the log, with a follower",
-    "the same, with the repair",
+    "the same, without the repair",
 ];
 const TIMES: [&str; 6] = [
     "a round trip to the server",
@@ -83,7 +83,7 @@ pub(super) fn measure(ports: Networks) -> Result<()> {
 /// Returns the rates of one writer and of 64.
 fn rates(system: usize, port: u16) -> Result<[f64; 2]> {
     let mut options = PostgresOptions::default();
-    options.repair_window = (system == 4).then_some(Duration::from_mins(1));
+    options.repair_window.take_if(|_| system == 4);
     let stores = (1..system.min(3))
         .map(|_| open_with(port, options.clone()))
         .collect::<Result<Vec<_>>>()?;

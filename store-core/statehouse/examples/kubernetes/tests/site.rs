@@ -69,13 +69,13 @@ impl Site {
         )]
     }
 
-    /// Returns two instances. One has its password in a file.
+    /// Returns two instances.
     pub(super) fn instances(&self, server: &PostgresServer, name: &str) -> Vec<Program> {
         server.sql(&format!(
             "create role {name} login password 'se same'; create schema authorization {name}"
         ));
         fs::write(self.path("password"), "\u{feff}se same\r\n").unwrap();
-        let instance = |number, password| {
+        let instance = |number| {
             let flags = vec![
                 format!(
                     "--database-url=postgres://{name}@127.0.0.1:{}/postgres",
@@ -83,15 +83,11 @@ impl Site {
                 ),
                 format!("--database-schema={name}"),
                 format!("--admin-socket={}-{number}", self.path(name)),
-                password,
+                format!("--database-password-file={}", self.path("password")),
             ];
             Program(flags, address())
         };
-        let file = format!("--database-password-file={}", self.path("password"));
-        vec![
-            instance(0, file),
-            instance(1, "--database-password=se same".to_owned()),
-        ]
+        vec![instance(0), instance(1)]
     }
 
     pub(super) fn members(&self, name: &str) -> Vec<Program> {

@@ -1,0 +1,99 @@
+//! The actions for a server that has restarted, was replaced, or lacks rows.
+
+use proposer::LogPosition;
+
+use super::Driver;
+use crate::connection::{Connection, Dialer, Session, statement};
+use crate::error::{Error, Result};
+use crate::rescue;
+use crate::shared::lock;
+use crate::tables::findings::Findings;
+use crate::tables::lost::LostRows;
+use crate::tables::sql;
+
+/// `applied` is the position of the caller's state.
+pub(crate) async fn inspect(session: &Session, applied: LogPosition) -> Result<Findings> {
+    let (connection, rows) = session.repeat_on(Findings::statement(applied)).await?;
+    Findings::of(&rows?, &connection.host)
+}
+
+/// The caller sets the deadline.
+pub(super) async fn inspect_on(connection: &Connection) -> Result<Findings> {
+    let rows = connection.send(Findings::statement(LogPosition::default()));
+    Findings::of(&rows.await?, &connection.host)
+}
+
+/// Asks all hosts, and chooses the server that has the service. A start does not know the service's ID yet.
+pub(crate) async fn survey(dialer: &Dialer, service: Option<i64>) {
+    let rank = async |connection: &Connection| {
+        let findings = inspect_on(connection).await.ok();
+        let findings = findings.filter(|it| service.is_none_or(|own| own == it.service));
+        Ok(findings.as_ref().map(Findings::rank))
+    };
+    Box::pin(dialer.choose_best(rank)).await;
+}
+
+impl Driver {
+    pub(super) fn findings(&self) -> Result<Findings> {
+        self.wait_for(inspect(&self.session, self.replica.log_position()))
+    }
+
+    pub(super) fn inspect(&self) -> Result {
+        let findings = self.findings()?;
+        self.shared
+            .decide(|state, now, effects| state.inspect(findings, now, effects))
+    }
+
+    pub(super) fn repair(&self, lost: &LostRows) -> Result {
+        let shared = &self.shared;
+        if !self.update_head(lost.statement())?.is_empty() {
+            let rows = lost.rows.iter();
+            let versions: usize = rows.map(|row| row.transactions(shared.seal())).sum();
+            lock(&shared.log_stats).repaired_versions += versions as u64;
+            tracing::warn!(
+                "the database had lost writes after version {}; this instance has written {} rows again, up to version {}",
+                lost.base.version,
+                lost.rows.len(),
+                lost.rows.last().map_or(lost.base, |it| it.cursor).version
+            );
+        }
+        Ok(())
+    }
+
+    pub(super) fn halt(&self, seen: i64, newest: i64) -> Result {
+        let shared = &self.shared;
+        let version = self.replica.log_position().version.get().cast_signed();
+        let service = shared.seal().service;
+        let halt = statement!(sql::halt::HALT, newest, service, seen, version, shared.id);
+        self.update_head(halt).map(drop)
+    }
+
+    pub(super) fn rescue(&self) -> Result {
+        rescue::save(&self.shared, &*self.replica)?;
+        tracing::error!(
+            "{}: the database has gone back in time, so this instance has rescued its state there, with version {}. The subcommand \
+             `resume` shows it",
+            self.shared.target.place(),
+            self.replica.log_position().version
+        );
+        Ok(())
+    }
+
+    pub(super) fn survey(&self) -> Result {
+        let shared = &self.shared;
+        self.wait_for(async {
+            survey(&shared.dialer, Some(shared.seal().service)).await;
+            Ok(())
+        })?;
+        shared.decide(|state, now, _| state.end_survey(now));
+        Ok(())
+    }
+
+    pub(super) fn give_up(&self) -> Error {
+        Error::incompatible(format!(
+            "the database has gone back in time, and no instance leads that could bring this one back. Its state is rescued there, with \
+             version {}. A restart continues with the log",
+            self.replica.log_position().version
+        ))
+    }
+}

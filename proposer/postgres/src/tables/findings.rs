@@ -1,0 +1,198 @@
+//! What an instance finds out about a server whose head is out of place, or which lacks its rows.
+
+use std::fmt;
+use std::time::Duration;
+
+use proposer::LogPosition;
+use tokio_postgres::Row;
+
+use crate::connection::{Location, Statement, statement};
+use crate::error::Result;
+use crate::tables::row::{Cursor, incomplete};
+use crate::tables::sql;
+
+/// The numbers that a physical copy of the tables keeps, and a logical one does not.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Identity {
+    pub(crate) system: i64,
+    pub(crate) database: i64,
+    pub(crate) table: i64,
+}
+
+/// Where the last election was.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Home {
+    pub(crate) identity: Identity,
+    pub(crate) location: Location,
+}
+
+#[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub(crate) struct Findings {
+    pub(crate) service: i64,
+    pub(crate) term: i64,
+    /// The term of the last election. A repair or a halt raises only `term`.
+    pub(crate) elected_term: i64,
+    pub(crate) server: i64,
+    /// The host of the URL through which the instance has reached the server.
+    pub(crate) host: String,
+    pub(crate) identity: Identity,
+    /// `None` if release 0.2.14 has won the last election.
+    pub(crate) home: Option<Home>,
+    pub(crate) is_in_place: bool,
+    /// Whether the head has arrived physically, and nobody else has written it.
+    pub(crate) is_signed: bool,
+    /// Whether the server was a standby since its start.
+    pub(crate) has_streamed: bool,
+    pub(crate) has_recovery_target: bool,
+    pub(crate) uptime: Duration,
+    pub(crate) last: Cursor,
+    pub(crate) checkpoint_version: i64,
+    /// The greatest version for which an instance has halted the log since the last election, or zero.
+    pub(crate) lost_version: i64,
+    /// Whether that instance runs.
+    pub(crate) is_holder_running: bool,
+    /// Whether an epoch has leapt over the version of this instance.
+    pub(crate) is_skipped: bool,
+    /// Whether a rescued state has all that this instance has.
+    pub(crate) is_rescued: bool,
+}
+
+/// Why a log allows no election and no linearizable read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Halt {
+    /// The log ends at the first version, and an instance had the second.
+    Loss(i64, i64),
+    /// The tables are a logical copy, or the service has moved on.
+    Copy(Location),
+    /// The server may be a physical copy.
+    OtherHost(String, Location),
+}
+
+impl Findings {
+    /// `applied` is the position of the instance's state.
+    pub(crate) fn statement(applied: LogPosition) -> Statement {
+        statement!(
+            sql::halt::INSPECT,
+            applied.epoch.get().cast_signed(),
+            applied.version.get().cast_signed()
+        )
+    }
+
+    pub(crate) fn of(rows: &[Row], host: &str) -> Result<Self> {
+        let row = rows.first().ok_or_else(incomplete)?;
+        let identity = |[system, database, table]: [&str; 3]| -> Result<_> {
+            Ok(Identity {
+                system: row.try_get(system)?,
+                database: row.try_get(database)?,
+                table: row.try_get(table)?,
+            })
+        };
+        let home = |hosts| -> Result<_> {
+            Ok(Home {
+                identity: identity(["home_system_id", "home_database_oid", "home_table_oid"])?,
+                location: Location {
+                    hosts,
+                    database: row.try_get("database_name")?,
+                    schema: row.try_get("schema_name")?,
+                },
+            })
+        };
+        let uptime = row.try_get::<_, i64>("uptime_ms")?.try_into();
+        Ok(Self {
+            service: row.try_get("service")?,
+            term: row.try_get("term")?,
+            elected_term: row.try_get("elected_term")?,
+            server: row.try_get("server")?,
+            host: host.to_owned(),
+            identity: identity(["system_id", "database_oid", "table_oid"])?,
+            home: row
+                .try_get::<_, Option<_>>("hosts")?
+                .map(home)
+                .transpose()?,
+            is_in_place: row.try_get("is_in_place")?,
+            is_signed: row.try_get("is_signed")?,
+            has_streamed: row.try_get("has_streamed")?,
+            has_recovery_target: row.try_get("has_target")?,
+            uptime: Duration::from_millis(uptime.unwrap_or(0)),
+            last: Cursor::of(row)?,
+            checkpoint_version: row.try_get("checkpoint_version")?,
+            lost_version: row.try_get("lost_version")?,
+            is_holder_running: row.try_get("is_holder_running")?,
+            is_skipped: row.try_get("is_skipped")?,
+            is_rescued: row.try_get("is_rescued")?,
+        })
+    }
+
+    /// Whether the tables are other ones than those of the last election. `pg_upgrade` changes the system, and keeps the signature.
+    pub(crate) fn is_copy(&self) -> bool {
+        self.home
+            .as_ref()
+            .is_some_and(|Home { identity: home, .. }| {
+                let here = self.identity;
+                if home.system == here.system {
+                    *home != here
+                } else {
+                    home.table != here.table || !self.is_signed
+                }
+            })
+    }
+
+    /// Only its address gives a physical copy away. `has_served` says that the instance has seen the log without a halt, so that its URL is
+    /// known to be right.
+    pub(crate) fn halt(&self, has_served: bool) -> Option<Halt> {
+        match self.home.as_ref().map(|it| &it.location) {
+            Some(home) if self.is_copy() => Some(Halt::Copy(home.clone())),
+            _ if self.last.version < self.lost_version => {
+                Some(Halt::Loss(self.last.version, self.lost_version))
+            }
+            Some(home) if !(has_served || self.is_in_place || home.has_host(&self.host)) => {
+                Some(Halt::OtherHost(self.host.clone(), home.clone()))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether the server is a standby that has taken over, and neither a restored dump nor a recovery to a target. It may still have
+    /// started from an old backup, which only its uptime shows.
+    pub(crate) const fn is_promoted(&self) -> bool {
+        !self.is_in_place && self.has_streamed && self.is_signed && !self.has_recovery_target
+    }
+
+    /// Of several servers that take writes, the greatest one has the service.
+    pub(crate) fn rank(&self) -> impl Ord + use<> {
+        (
+            !self.is_copy(),
+            self.elected_term,
+            self.is_in_place,
+            self.last.version,
+        )
+    }
+}
+
+impl Halt {
+    /// Whether the service has last run in another place.
+    pub(crate) const fn is_elsewhere(&self) -> bool {
+        !matches!(self, Self::Loss(..))
+    }
+}
+
+impl fmt::Display for Halt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the log is halted, because ")?;
+        match self {
+            Self::Loss(last, lost) => write!(
+                f,
+                "the database has gone back in time: it ends at version {last}, and an instance had version {lost}"
+            ),
+            Self::Copy(home) => write!(
+                f,
+                "these tables are a copy or a restored dump: the service has last run in other tables, in {home}"
+            ),
+            Self::OtherHost(host, home) => write!(
+                f,
+                "the server at {host} may be a copy: it has restarted or was replaced, and the service has last run in {home}"
+            ),
+        }
+    }
+}

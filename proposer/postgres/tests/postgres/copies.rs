@@ -1,0 +1,156 @@
+//! A copy of the database is no second service, and everything else needs no command.
+
+use proposer::DatabaseProblem::Settings;
+use proposer_postgres::Resume;
+use proposer_testing::PostgresServer;
+
+use crate::ledger::{Ledger, Written, try_write, write};
+use crate::support::{
+    PASSWORD, Site, assert_refused, await_halt, await_lead, hasty, latest, resume, site, until,
+};
+
+/// Returns another server with a dump of the site.
+fn restore_dump(site: &Site) -> PostgresServer {
+    let other = PostgresServer::start("").unwrap();
+    other.sql(&format!(
+        "create role {} login password '{PASSWORD}'",
+        site.name
+    ));
+    other.write(
+        "dump.sql",
+        &site.server.run("pg_dump", &["--schema", &site.name]),
+    );
+    other.run("psql", &["-Xq", "--set=ON_ERROR_STOP=1", "--file=dump.sql"]);
+    other
+}
+
+fn content(site: &Site, server: &PostgresServer) -> Vec<String> {
+    let dump = server.run("pg_dump", &["--data-only", "--schema", &site.name]);
+    // Newer servers put a random key into each dump.
+    dump.lines()
+        .filter(|it| !it.starts_with('\\'))
+        .map(str::to_owned)
+        .collect()
+}
+
+#[test]
+fn a_rollout_to_a_copy_stalls_and_a_move_needs_one_command() {
+    for copy_of in [restore_dump, Site::promoted_standby] {
+        let site = site!(own_server);
+        let old = site.create();
+        write(&old, "a");
+        let outdated = copy_of(&site);
+        let before = content(&site, &outdated);
+        let database = site.database_at(&site.url_at(outdated.port()));
+        let new = Ledger::new(database.clone().options(hasty()).open()).unwrap();
+        await_halt(&new, &format!("at 127.0.0.1:{}", site.server.port()));
+        write(&old, "b");
+        assert_refused(
+            Ledger::new(database.resume(Resume::Database)),
+            Settings,
+            "it has version 2",
+        );
+        write(&old, "c");
+        drop(new);
+        assert_eq!(content(&site, &outdated), before);
+
+        let current = copy_of(&site);
+        let database = site.database_at(&site.url_at(current.port()));
+        let new = Ledger::new(database.open()).unwrap();
+        resume(&database, Resume::Database);
+        assert!(!matches!(try_write(&old, "lost"), Written::At(_)));
+        await_halt(&old, &format!("at 127.0.0.1:{}", current.port()));
+        await_lead(&new);
+        write(&new, "d");
+        assert_eq!(latest(&new), ["a", "b", "c", "d"]);
+        assert_refused(
+            Ledger::new(site.database().resume(Resume::Database)),
+            Settings,
+            "it has version",
+        );
+    }
+}
+
+/// Such a copy keeps the head in place.
+#[test]
+fn a_database_from_a_template_is_a_copy() {
+    let site = site!(own_server);
+    write(&site.create(), "a");
+    site.server.run(
+        "createdb",
+        &["--maintenance-db=template1", "--template=postgres", "copy"],
+    );
+    let database = site.database_at(&site.url().replace("/postgres", "/copy"));
+    await_halt(
+        &Ledger::new(database.open()).unwrap(),
+        "database \"postgres\"",
+    );
+    assert_eq!(latest(&site.open()), ["a"]);
+}
+
+#[test]
+fn a_new_name_and_a_crash_of_everything_need_no_command() {
+    let site = site!(own_server);
+    write(&site.create(), "a");
+    let (_proxy, renamed) = site.proxied();
+    write(&Ledger::new(renamed.open()).unwrap(), "b");
+    site.server.crash();
+    site.server.resume();
+    let store = Ledger::new(renamed.open()).unwrap();
+    write(&store, "c");
+    assert_eq!(latest(&site.open()), ["a", "b", "c"]);
+}
+
+#[test]
+fn an_upgrade_of_the_server_needs_no_command() {
+    let site = site!(own_server);
+    let (proxy, database) = site.proxied();
+    write(&Ledger::new(database.create()).unwrap(), "a");
+    let new = PostgresServer::start("").unwrap();
+    for server in [&*site.server, &new] {
+        server.run("pg_ctl", &["stop"]);
+    }
+    let programs = new.command("pg_ctl");
+    let programs = std::path::Path::new(programs.get_program())
+        .parent()
+        .unwrap();
+    let [programs, old_dir, new_dir] =
+        [programs, site.server.dir(), new.dir()].map(|it| it.to_str().unwrap());
+    let port = new.port().to_string();
+    let mut upgrade = new.command("pg_upgrade");
+    upgrade.args([
+        "--no-sync",
+        "-b",
+        programs,
+        "-d",
+        old_dir,
+        "-D",
+        new_dir,
+        "-p",
+        &port,
+        "-P",
+        &port,
+    ]);
+    let output = upgrade.env_remove("PGHOST").output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    new.resume();
+    proxy.switch_to(new.port());
+    assert_eq!(latest(&Ledger::new(database.open()).unwrap()), ["a"]);
+}
+
+#[test]
+fn an_instance_adds_its_tables_to_a_restored_dump_of_the_previous_release() {
+    let site = site!();
+    let store = site.create();
+    site.sql(
+        "drop table statehouse_home, statehouse_rescue, statehouse_rescue_part, statehouse_reader",
+    );
+    site.sql("update statehouse_head set one = true");
+    until("a write", || {
+        matches!(try_write(&store, "a"), Written::At(_)).then_some(())
+    });
+    assert_eq!(
+        site.number("select count(*) from statehouse_home where hosts is not null"),
+        1
+    );
+}

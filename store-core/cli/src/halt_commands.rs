@@ -25,7 +25,6 @@ const KEPT: &str = "`rescued save VERSION FILE` writes a rescued state as a back
 /// A log halts if its database has lost writes, or may be a copy. Without a flag, this command changes nothing, and shows the states from
 /// which you can choose. Afterwards, the instances go on by themselves.
 #[derive(Clone, Debug, Parser)]
-#[expect(clippy::doc_markdown, reason = "the comment is the help")]
 pub struct ResumeCommand {
     /// Go on with the newest rescued state, which has the writes that the database has lost
     #[arg(
@@ -41,7 +40,6 @@ pub struct ResumeCommand {
 
 /// Save or delete a state that an instance has rescued in PostgreSQL. `resume` lists them
 #[derive(Clone, Debug, Parser)]
-#[expect(clippy::doc_markdown, reason = "the comment is the help")]
 pub struct RescuedCommand {
     #[command(subcommand)]
     action: Action,

@@ -235,11 +235,11 @@ impl Dialer {
                 self.log_in(address, password, listener).await,
             )
         };
-        let look_up = async || {
+        let resolve_later = async || {
             sleep(options.heartbeat().max(POLL)).await;
             self.addresses().await.0
         };
-        let mut lookup = Box::pin(look_up());
+        let mut lookup = Box::pin(resolve_later());
         let mut attempts = FuturesUnordered::new();
         let mut untried = addresses.into_iter();
         let mut first_attempts = 0;
@@ -272,7 +272,7 @@ impl Dialer {
                     found.retain(|it| !untried.as_slice().contains(it));
                     found.retain(|it| banned_until.get(it).is_none_or(|end| *end <= Instant::now()));
                     attempts.extend(found.into_iter().map(|address| attempt(address, false)));
-                    lookup.set(look_up());
+                    lookup.set(resolve_later());
                 }
             }
         }

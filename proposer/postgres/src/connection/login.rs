@@ -234,7 +234,8 @@ impl Target {
         let of_network = cause.downcast_ref::<io::Error>();
         let is_of_tls = of_network
             .and_then(io::Error::get_ref)
-            .is_some_and(|it| it.is::<rustls::Error>());
+            .and_then(|it| it.downcast_ref::<rustls::Error>())
+            .is_some();
         if of_network.is_some() && !is_of_tls {
             return None;
         }

@@ -181,9 +181,9 @@ impl fmt::Display for Halt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the log is halted, because ")?;
         match self {
-            Self::Loss(last, lost) => write!(
+            Self::Loss(end, held) => write!(
                 f,
-                "the database has gone back in time: it ends at version {last}, and an instance had version {lost}"
+                "the database has gone back in time: it ends at version {end}, and an instance had version {held}"
             ),
             Self::Copy(home) => write!(
                 f,

@@ -185,7 +185,7 @@ fn a_late_instance_rescues_its_state_and_rejoins_without_a_halt() {
 fn a_late_instance_brings_about_an_epoch_above_its_version() {
     let site = site!();
     let late = Pod::first(&site, calm());
-    let lost = (0..3).map(|_| write(&late.store, "lost")).last().unwrap();
+    let lost = (0..3).map(|_| write(&late.store, "lost")).max().unwrap();
     late.cut_off();
     site.sql("delete from statehouse_log where seq > 1; delete from statehouse_instance");
     let fresh = Pod::open(&site, calm());

@@ -325,7 +325,9 @@ impl World<'_> {
         let leader = self.leader();
         let [leader, fresh @ ..] = [0, 1, 2].map(|at| &self.machines[(leader + at) % 3]);
         leader.proxy.set(Flow::Refused);
-        fresh.iter().for_each(|it| it.stop(true));
+        for machine in fresh {
+            machine.stop(true);
+        }
         self.switch_to(copy);
         fresh.into_iter().for_each(Machine::restart);
         self.progress();

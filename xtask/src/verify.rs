@@ -108,7 +108,7 @@ pub(crate) enum What {
     /// Kill, freeze and cut off three instances of the log in `PostgreSQL`, and crash, stall and replace their server, while clients send
     /// commands and read. Needs the programs of `PostgreSQL`, and takes those on the `PATH` first.
     Postgres {
-        /// The time for all seeds, after their build. One takes about a minute.
+        /// The time for all seeds, after their build. One takes about two minutes.
         #[arg(long, value_name = "N", default_value_t = 20)]
         minutes: u32,
         /// The first seed. Default: a random number.

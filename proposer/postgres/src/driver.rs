@@ -15,7 +15,7 @@ mod append;
 pub(crate) mod caller;
 mod calls;
 mod compact;
-pub(crate) mod doubt;
+mod doubt;
 mod resume;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -35,6 +35,7 @@ use crate::connection::{Reach, Session, Statement, notice_closed, statement};
 use crate::control::{Control, new_runtime};
 use crate::error::{Error, Result};
 use crate::options::millis;
+use crate::servers;
 use crate::setup::{Creation, Origin, identify};
 use crate::shared::bulk::until_stop;
 use crate::shared::{Shared, lock, tail};
@@ -144,7 +145,7 @@ impl Driver {
         self.wait_for(async {
             // An old primary may have booted again.
             if shared.dialer.has_choice().await {
-                doubt::survey(&shared.dialer, None).await;
+                servers::survey(&shared.dialer, None).await;
             }
             let (seal, _) = identify(target, &self.session, key.as_ref()).await?;
             shared.seal.get_or_init(|| seal);

@@ -3,6 +3,8 @@
 mod cluster;
 
 use std::sync::{Arc, Mutex, OnceLock, mpsc};
+use std::thread;
+use std::time::Instant;
 
 use proposer::erased::{AnyPayload, PayloadType, Proposal, Rejected, Replica};
 use proposer::process::Process;
@@ -15,6 +17,7 @@ use crate::connection::Target;
 use crate::driver::{self, Plan, Seat, caller};
 use crate::error::Error;
 use crate::history;
+use crate::options::POLL;
 use crate::shared::{Shared, lock};
 use crate::state::State;
 
@@ -136,9 +139,20 @@ impl Instance {
         result.recv().unwrap_or(Err(RequestError::Stopped))
     }
 
+    /// A rollout stops the instances that are not ready first. One that has the only copy of some writes gets a timeout to save them.
+    fn await_rescue(&self) {
+        let deadline = Instant::now() + self.shared.target.options.timeout;
+        while self.shared.decide(|state, _, _| state.hurry_rescue()) && Instant::now() < deadline {
+            thread::sleep(POLL);
+        }
+    }
+
     pub(crate) fn stop(&self) {
         if !self.process.is_current() {
             return;
+        }
+        if !self.shared.is_own_thread() {
+            self.await_rescue();
         }
         self.shared.end(AbortReason::Stopped);
         if self.shared.is_own_thread() {

@@ -18,6 +18,8 @@ mod connection;
 
 mod tables;
 
+mod servers;
+
 mod mailbox;
 
 mod state;

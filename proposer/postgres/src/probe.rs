@@ -8,11 +8,11 @@ use tokio::time::sleep;
 
 use crate::connection::{Dialer, Reach, Session, Target, statement};
 use crate::database::Database;
-use crate::driver::doubt;
 use crate::error::Error;
 use crate::log::Postgres;
 use crate::rescue;
 pub use crate::rescue::Rescued;
+use crate::servers;
 use crate::setup::Origin;
 use crate::tables::{additions, sql};
 
@@ -74,8 +74,10 @@ pub fn has_instance(database: &Database, id: i64) -> Result<bool, StartError> {
 pub struct Halted {
     /// For the operator.
     pub cause: String,
-    /// Whether the service has last run in another place.
-    pub is_elsewhere: bool,
+    /// The other hosts on which the service could run, each with its version.
+    pub originals: Vec<(String, i64)>,
+    /// Each former or further host that cannot be asked, with the reason.
+    pub unknown: Vec<String>,
 }
 
 /// Says why the log is halted for an instance with this URL, if it is. Also lists the rescued states, the newest last.
@@ -85,15 +87,19 @@ pub struct Halted {
 pub fn doubts(database: &Database) -> Result<(Option<Halted>, Vec<Rescued>), StartError> {
     database.run(async |target| {
         let session = session_at_service(target).await?;
-        let halt = doubt::inspect(&session, LogPosition::default())
-            .await?
-            .halt(false);
+        let here = servers::inspect(&session, LogPosition::default()).await?;
         let rescued = Rescued::list(&session.run(statement!(sql::halt::RESCUED)).await?)?;
-        let halted = halt.map(|it| Halted {
-            cause: it.to_string(),
-            is_elsewhere: it.is_elsewhere(),
-        });
-        Ok((halted, rescued))
+        let Some(halt) = here.halt(false) else {
+            return Ok((None, rescued));
+        };
+        let servers::Originals { found, unknown } = servers::originals(target, &here).await?;
+        let originals = found.into_iter().map(|(_, it)| (it.host, it.last.version));
+        let halted = Halted {
+            cause: halt.to_string(),
+            originals: originals.collect(),
+            unknown,
+        };
+        Ok((Some(halted), rescued))
     })
 }
 
@@ -119,7 +125,7 @@ pub fn delete_rescued(database: &Database, version: Version) -> Result<(), Start
 /// Returns a session with the server that a start would choose.
 async fn session_at_service(target: &Arc<Target>) -> Result<Session, Error> {
     let dialer = Dialer::new(target);
-    doubt::survey(&dialer, None).await;
+    servers::survey(&dialer, None).await;
     let session = Session::new(&dialer, Reach::ChosenServer, None);
     additions::add_if_missing(target, &session).await?;
     Ok(session)

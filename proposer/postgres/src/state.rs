@@ -245,6 +245,7 @@ impl State {
         let reads_at = match interrupted {
             Interrupted::Read => now + POLL,
             Interrupted::Remedy => {
+                self.doubt.has_deposed = false;
                 self.health.postpone_election(now);
                 self.health.stands_at()
             }

@@ -38,7 +38,20 @@ impl Drop for Replay<'_> {
 ///
 /// # Panics
 /// If the simulation does, or the variables are not numbers.
-pub fn for_each_seed(command: &str, default_count: u64, mut simulate: impl FnMut(u64)) {
+pub fn for_each_seed(command: &str, default_count: u64, simulate: impl FnMut(u64)) {
+    for_each_seed_within(SEED_TIME_MAX, command, default_count, simulate);
+}
+
+/// Like [`for_each_seed`], with another limit for the time of one seed. Prefer it for a test that waits for real processes.
+///
+/// # Panics
+/// Like [`for_each_seed`].
+pub fn for_each_seed_within(
+    limit: Duration,
+    command: &str,
+    default_count: u64,
+    mut simulate: impl FnMut(u64),
+) {
     let number = |name| {
         let text = env::var(name).ok();
         text.map(|text| text.parse::<u64>().expect("a number"))
@@ -50,7 +63,7 @@ pub fn for_each_seed(command: &str, default_count: u64, mut simulate: impl FnMut
     thread::spawn(move || {
         let mut seed = first;
         loop {
-            match seeds.recv_timeout(SEED_TIME_MAX) {
+            match seeds.recv_timeout(limit) {
                 Ok(next) => seed = next,
                 Err(RecvTimeoutError::Disconnected) => return,
                 Err(RecvTimeoutError::Timeout) => {

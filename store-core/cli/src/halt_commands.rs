@@ -16,8 +16,8 @@ use crate::{Result, input};
 const RESCUED: &str =
     "`resume --rescued` goes on with the newest rescued state. Choose it after a failover.";
 const DATABASE: &str = "`resume --database` goes on with the database's state. Choose it after a deliberate recovery, or for a move.";
-const ORIGINAL: &str = "If the service still exists in its former place, `resume` halts it there. If that server is away now, keep it \
-    stopped.\nTo run a second service from this data, use `backup` and `init --from` instead.";
+const ORIGINAL: &str = "Either halts the original, or refuses if that has newer writes. For a second service, use `backup` and `init --from`.";
+const UNKNOWN: &str = "If the service could still run there, stop that server, or run `ALTER ROLE ... NOLOGIN` there.";
 const KEPT: &str = "`rescued save VERSION FILE` writes a rescued state as a backup, and `rescued delete VERSION` removes it.";
 
 /// End the halt of a log in PostgreSQL
@@ -163,17 +163,29 @@ fn choices<S: Schema>(settings: &StoreSettings, database: &Database) -> Result<S
             state.name
         );
     }
+    let originals = halt.as_ref().map_or(&[][..], |it| &it.originals);
+    for (host, version) in originals {
+        _ = writeln!(report, "original  version {version}, at {host}");
+    }
     let has_newer = rescued.last().is_some_and(|it| it.version > version);
     let advice = [
         (halt.is_some() && has_newer, RESCUED),
         (halt.is_some(), DATABASE),
-        (halt.is_some_and(|it| it.is_elsewhere), ORIGINAL),
+        (!originals.is_empty(), ORIGINAL),
         (!rescued.is_empty(), KEPT),
     ];
     for (_, line) in advice.iter().filter(|(applies, _)| *applies) {
         _ = write!(report, "\n{line}");
     }
-    Ok(report.trim_end().to_owned())
+    Ok(report.trim_end().to_owned() + &unknown_hosts(halt.as_ref()))
+}
+
+fn unknown_hosts(halt: Option<&probe::Halted>) -> String {
+    let hosts = halt.into_iter().flat_map(|it| &it.unknown);
+    let lines: Vec<_> = hosts
+        .map(|host| format!("\nnot checked: {host}\n{UNKNOWN}"))
+        .collect();
+    lines.concat()
 }
 
 fn resume<S: Schema>(
@@ -181,6 +193,7 @@ fn resume<S: Schema>(
     database: &Database,
     choice: Resume,
 ) -> Result<String> {
+    let (halt, _) = probe::doubts(database)?;
     let store = settings.start::<S>(database.resume(choice))?;
     let mut report = format!("resumed the log as {}", summary(&store));
     for version in store
@@ -194,5 +207,8 @@ fn resume<S: Schema>(
         );
     }
     store.close();
-    Ok(report)
+    for (host, _) in halt.iter().flat_map(|it| &it.originals) {
+        _ = write!(report, "\nhalted the original at {host}");
+    }
+    Ok(report + &unknown_hosts(halt.as_ref()))
 }

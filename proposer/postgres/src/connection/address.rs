@@ -140,8 +140,15 @@ impl Address {
         settings.insert("host".to_owned(), names.join(","));
         settings.insert("port".to_owned(), ports.join(","));
         settings.insert("dbname".to_owned(), location.database.clone());
+        // A mode for a proxy on this machine says nothing about other machines.
+        let is_local = self.hosts.iter().all(|it| it.route != Route::Remote);
         Ok(Self {
             hosts: hosts(settings)?,
+            tls: if is_local {
+                self.tls.without_weak_mode()
+            } else {
+                self.tls.clone()
+            },
             ..self.clone()
         })
     }
@@ -213,6 +220,8 @@ fn hosts(mut settings: Settings) -> Result<Vec<Host>> {
 
 #[cfg(test)]
 mod tests {
+    use tokio_postgres::config::SslMode;
+
     use super::*;
 
     fn names(url: &str) -> Vec<String> {
@@ -265,8 +274,24 @@ mod tests {
         ] {
             let address = Address::parse(url).unwrap();
             let attempts = address.tls.attempts(address.hosts[0].route);
-            let is_strict = attempts == [tokio_postgres::config::SslMode::Require];
+            let is_strict = attempts == [SslMode::Require];
             assert_eq!(!is_strict, may_be_plain, "{url}");
+        }
+    }
+
+    #[test]
+    fn the_mode_for_a_local_proxy_does_not_apply_to_the_former_server() {
+        let former = Location {
+            hosts: vec!["old.example:5432".to_owned()],
+            ..Location::default()
+        };
+        for (host, attempt) in [
+            ("localhost", SslMode::Require),
+            ("new.example", SslMode::Disable),
+        ] {
+            let address = Address::parse(&format!("postgres://{host}/db?sslmode=disable")).unwrap();
+            let address = address.at(&former).unwrap();
+            assert_eq!(address.tls.attempts(address.hosts[0].route), [attempt]);
         }
     }
 

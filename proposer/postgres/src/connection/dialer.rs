@@ -165,32 +165,40 @@ impl Dialer {
         within(self.target.login_time(host), login).await
     }
 
-    /// Logs in at all addresses at once, and asks each server that takes writes. Returns the answers that arrive within the limit. That of
-    /// the last server comes first, unless it was left.
+    /// Logs in at all addresses at once, and asks each server that takes writes. Returns the answers that arrive within the limit, and the
+    /// host of each failure. The last server comes first, unless it was left.
     pub(crate) async fn ask_all<T>(
         &self,
         limit: Duration,
         ask: impl AsyncFn(&Connection) -> Result<T>,
-    ) -> Vec<(Address, Connection, T)> {
-        let Ok(password) = self.target.password().await else {
-            return Vec::new();
-        };
-        let attempt = async |address| {
+    ) -> (Vec<(Address, Connection, T)>, Vec<(String, Error)>) {
+        let password = self.target.password().await;
+        let attempt = async |address: Address| {
             let answer = async {
-                let connection = self.log_in(address, &password, None).await?;
+                let password = password.as_ref().map_err(Clone::clone)?;
+                let connection = self.log_in(address, password, None).await?;
                 let answer = ask(&connection).await?;
                 Ok((address, connection, answer))
             };
-            within(limit, answer).await.ok()
+            within(limit, answer)
+                .await
+                .map_err(|error| (address.0, error))
         };
-        let (addresses, _) = self.addresses().await;
-        let answers = join_all(addresses.into_iter().map(attempt)).await;
-        answers.into_iter().flatten().collect()
+        let (addresses, mut failures) = self.addresses().await;
+        let mut answers = Vec::new();
+        for result in join_all(addresses.into_iter().map(attempt)).await {
+            match result {
+                Ok(answer) => answers.push(answer),
+                Err(failure) => failures.push(failure),
+            }
+        }
+        let named = |(host, error): (usize, _)| (self.target.hosts()[host].name.clone(), error);
+        (answers, failures.into_iter().map(named).collect())
     }
 
     /// Makes all connections go to the server with the greatest rank, among those that answer within the time of one attempt.
     pub(crate) async fn choose_best<R: Ord>(&self, rank: impl AsyncFn(&Connection) -> Result<R>) {
-        let answers = self.ask_all(self.target.options.attempt(), rank).await;
+        let (answers, _) = self.ask_all(self.target.options.attempt(), rank).await;
         let best = answers.into_iter().min_by(|one, other| other.2.cmp(&one.2));
         if let Some((address, mut connection, _)) = best {
             self.choose(address, &mut connection);

@@ -110,6 +110,14 @@ impl Tls {
         })
     }
 
+    /// Returns these settings with the default in place of a mode that does not check the server.
+    pub(super) fn without_weak_mode(&self) -> Self {
+        Self {
+            mode: self.mode.filter(|it| *it >= Mode::VerifyCa),
+            ..self.clone()
+        }
+    }
+
     /// A setting of TLS without a mode must have its effect on this machine, too.
     fn mode(&self, route: Route) -> Mode {
         self.mode.unwrap_or(match self.roots.as_deref() {

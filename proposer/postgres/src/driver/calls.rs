@@ -4,13 +4,11 @@ use proposer::erased::Proposal;
 use proposer::{Applied, Change, Incarnation, LogPosition, ProposalId, Term, Version};
 
 use super::Driver;
-use crate::connection::statement;
 use crate::error::{Error, Result};
 use crate::shared::{lock, tail};
 use crate::state::{Call, State};
 use crate::tables::entry::Encoded;
 use crate::tables::row::proposals_after;
-use crate::tables::sql;
 
 const UPGRADE: &str =
     "If the leader runs a later release, install that release here, too. Nothing is damaged";
@@ -80,10 +78,7 @@ impl Driver {
             version = last.version.leap_above(used).unwrap_or(version);
         }
         let [after, before] = [last.version, version].map(|it| it.get().cast_signed());
-        self.wait_for(
-            self.session
-                .commit(statement!(sql::halt::SKIP_VERSIONS, after, before)),
-        )?;
+        self.skip_versions(after, before)?;
         let id = ProposalId {
             term,
             incarnation: Incarnation::ZERO,

@@ -1,37 +1,14 @@
 //! The actions for a server that has restarted, was replaced, or lacks rows.
 
-use proposer::LogPosition;
-
 use super::Driver;
-use crate::connection::{Connection, Dialer, Session, statement};
+use crate::connection::statement;
 use crate::error::{Error, Result};
 use crate::rescue;
+use crate::servers::{inspect, survey};
 use crate::shared::lock;
 use crate::tables::findings::Findings;
 use crate::tables::lost::LostRows;
 use crate::tables::sql;
-
-/// `applied` is the position of the caller's state.
-pub(crate) async fn inspect(session: &Session, applied: LogPosition) -> Result<Findings> {
-    let (connection, rows) = session.repeat_on(Findings::statement(applied)).await?;
-    Findings::of(&rows?, &connection.host)
-}
-
-/// The caller sets the deadline.
-pub(super) async fn inspect_on(connection: &Connection) -> Result<Findings> {
-    let rows = connection.send(Findings::statement(LogPosition::default()));
-    Findings::of(&rows.await?, &connection.host)
-}
-
-/// Asks all hosts, and chooses the server that has the service. A start does not know the service's ID yet.
-pub(crate) async fn survey(dialer: &Dialer, service: Option<i64>) {
-    let rank = async |connection: &Connection| {
-        let findings = inspect_on(connection).await.ok();
-        let findings = findings.filter(|it| service.is_none_or(|own| own == it.service));
-        Ok(findings.as_ref().map(Findings::rank))
-    };
-    Box::pin(dialer.choose_best(rank)).await;
-}
 
 impl Driver {
     pub(super) fn findings(&self) -> Result<Findings> {
@@ -46,6 +23,10 @@ impl Driver {
 
     pub(super) fn repair(&self, lost: &LostRows) -> Result {
         let shared = &self.shared;
+        // The server has lost the record of these epochs, too.
+        for (after, before) in lost.leaps() {
+            self.skip_versions(after, before)?;
+        }
         if !self.update_head(lost.statement())?.is_empty() {
             let rows = lost.rows.iter();
             let versions: usize = rows.map(|row| row.transactions(shared.seal())).sum();
@@ -58,6 +39,11 @@ impl Driver {
             );
         }
         Ok(())
+    }
+
+    pub(super) fn skip_versions(&self, after: i64, before: i64) -> Result {
+        let skip = statement!(sql::halt::SKIP_VERSIONS, after, before);
+        self.wait_for(self.session.commit(skip)).map(drop)
     }
 
     pub(super) fn halt(&self, seen: i64, newest: i64) -> Result {

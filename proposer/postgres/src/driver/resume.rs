@@ -2,17 +2,15 @@
 //!
 //! This runs during a start, so nobody sees the replica's state before it is committed.
 
-use std::sync::Arc;
-
 use proposer::Term;
 
 use super::Driver;
-use super::doubt::inspect_on;
 use crate::checkpoint::{Saved, write_parts};
-use crate::connection::{Connection, Dialer, statement};
+use crate::connection::{Connection, statement};
 use crate::error::{Error, Result};
 use crate::options::Resume;
 use crate::rescue::{self, Rescued};
+use crate::servers::{self, inspect_on};
 use crate::state::State;
 use crate::tables::findings::Findings;
 use crate::tables::row::Cursor;
@@ -43,6 +41,11 @@ impl Driver {
         if here.halt(false).is_none() {
             return Err(refusal("it is not halted"));
         }
+        if here.is_subscribed {
+            return Err(refusal(
+                "a subscription still writes these tables; run `DROP SUBSCRIPTION` first",
+            ));
+        }
         if here.last != self.shared.look(State::cursor) {
             return Err(refusal(CHANGED));
         }
@@ -60,6 +63,13 @@ impl Driver {
             let newest = newest.filter(|_| rescued_version > here.last.version);
             let newest =
                 newest.ok_or_else(|| refusal("no rescued state is newer than the database's"))?;
+            // Another epoch may have branched off from an earlier version, so the log may have writes that this state lacks.
+            if newest.epoch != self.replica.log_position().epoch
+                && here.last.version > 0
+                && !here.is_rescued
+            {
+                rescue::save(&self.shared, &*self.replica)?;
+            }
             newest.load(&self.shared, &*self.replica)?;
         }
         let passed = self.wait_for(Box::pin(self.halt_originals(&here)))?;
@@ -87,23 +97,20 @@ impl Driver {
     /// Halts the service on each other server that this URL or the last election names, if it answers. Returns their greatest term.
     async fn halt_originals(&self, here: &Findings) -> Result<i64> {
         let target = &self.shared.target;
-        let home = here.home.as_ref().map(|it| target.at(&it.location));
+        let originals = servers::originals(target, here).await?;
+        for host in originals.unknown {
+            tracing::warn!("cannot tell whether the service also runs at {host}");
+        }
         let mut passed = 0;
-        for place in home.transpose()?.map(Arc::new).iter().chain([target]) {
-            let dialer = Dialer::new(place);
-            for (_, connection, there) in dialer.ask_all(target.options.timeout, inspect_on).await {
-                let is_same = (there.server, there.identity) == (here.server, here.identity);
-                if there.service == here.service && !is_same && !there.is_copy() {
-                    let halted = target.in_time(self.halt_original(&connection, here)).await;
-                    passed = passed.max(halted.map_err(|error| {
-                        refusal(format_args!(
-                            "the service also exists at {}, and cannot be halted there: {error}. To give that one up, shut its server \
-                             down, or run `ALTER ROLE ... NOLOGIN` there",
-                            there.host
-                        ))
-                    })?);
-                }
-            }
+        for (connection, there) in originals.found {
+            let halted = target.in_time(self.halt_original(&connection, here)).await;
+            passed = passed.max(halted.map_err(|error| {
+                refusal(format_args!(
+                    "the service also exists at {}, and cannot be halted there: {error}. To give that one up, shut its server down, or \
+                     run `ALTER ROLE ... NOLOGIN` there",
+                    there.host
+                ))
+            })?);
         }
         Ok(passed)
     }

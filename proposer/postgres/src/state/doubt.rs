@@ -18,6 +18,7 @@ const AWAITS_SURVIVORS: &str =
     "it has restarted or was replaced, and other instances may still bring writes that it lacks";
 
 /// What an instance remembers from one read in doubt to the next.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct Doubt {
     pub(super) halt: Option<Halt>,
     /// Whether this instance has ever seen the log without a halt.
@@ -25,7 +26,11 @@ pub(super) struct Doubt {
     /// The newest term in which the log had all that the replica has.
     own_term: i64,
     surveys_at: Instant,
-    has_deposed: bool,
+    /// Whether the replica has transactions that are neither in the log nor in a rescued state.
+    has_only_copy: bool,
+    /// Whether a stop waits for the rescue.
+    is_hurried: bool,
+    pub(super) has_deposed: bool,
     /// Since when it waits to rejoin while no other instance leads.
     alone_since: Option<Instant>,
 }
@@ -46,6 +51,8 @@ impl Doubt {
             has_served: false,
             own_term: 0,
             surveys_at,
+            has_only_copy: false,
+            is_hurried: false,
             has_deposed: false,
             alone_since: None,
         }
@@ -60,6 +67,7 @@ impl Doubt {
     /// Notes that the log has all that the replica has, in this term.
     pub(super) const fn end_loss(&mut self, term: i64) {
         self.own_term = term;
+        self.has_only_copy = false;
         self.has_deposed = false;
         self.alone_since = None;
     }
@@ -91,6 +99,7 @@ impl State {
     ) -> Remedy {
         let version = applied.version.get().cast_signed();
         let newest = self.newest_term();
+        self.doubt.has_only_copy = !findings.is_rescued;
         if !findings.is_copy()
             && let Some(repair) = &self.repair
             && let Some(lost) = repair.lost_rows(head, findings, newest, now)
@@ -108,7 +117,8 @@ impl State {
                 newest: newest.0,
             });
         }
-        if !has_gone_on && findings.is_promoted() && self.survivors.have_time(now) {
+        let may_be_repaired = findings.is_promoted() && self.survivors.have_time(now);
+        if !has_gone_on && may_be_repaired && !self.doubt.is_hurried {
             self.hold_for_survivors(now, effects);
             return Remedy::Wait;
         }
@@ -212,12 +222,18 @@ impl State {
 
     /// This server may be an old primary, or its name may lead to another one by now.
     fn survey(&self, now: Instant) -> Option<Action> {
-        (self.doubt.surveys_at <= now).then_some(Action::Survey)
+        (self.doubt.surveys_at <= now && !self.doubt.is_hurried).then_some(Action::Survey)
     }
 
     /// Notes that [`Action::Survey`] has ended.
     pub(crate) fn end_survey(&mut self, now: Instant) {
         self.doubt.surveys_at = now + self.options.lease;
+    }
+
+    /// Lets the rescue wait for nothing, because the instance is about to stop. Returns whether it still has the only copy of its state.
+    pub(crate) const fn hurry_rescue(&mut self) -> bool {
+        self.doubt.is_hurried = true;
+        self.doubt.has_only_copy && !self.has_ended()
     }
 
     pub(crate) const fn is_halted(&self) -> bool {

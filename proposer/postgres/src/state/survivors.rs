@@ -20,7 +20,8 @@ struct Displaced {
     term: i64,
     /// Since when each read has shown it.
     since: Instant,
-    has_streamed: bool,
+    /// Whether the server may have taken over from another one.
+    may_be_standby: bool,
     /// Whether the server has all rows of each known instance.
     have_all_reported: bool,
 }
@@ -50,13 +51,15 @@ impl Survivors {
     /// Takes the findings of a follower's read. A new term shows that another instance is repairing, and restarts the wait.
     pub(super) fn note_read(&mut self, findings: Option<&Findings>, now: Instant) {
         let before = self.displaced.take();
+        // Some providers restart a standby when they promote it. Only a survivor takes that for a mere restart, which is far more common.
+        let is_fresh = self.known.is_none();
         self.displaced = findings.filter(|it| !it.is_in_place).map(|found| {
             let same = before.filter(|it| (it.server, it.term) == (found.server, found.term));
             same.unwrap_or(Displaced {
                 server: found.server,
                 term: found.term,
                 since: now,
-                has_streamed: found.has_streamed && found.is_signed,
+                may_be_standby: found.is_signed && (found.has_streamed || is_fresh),
                 have_all_reported: false,
             })
         });
@@ -82,7 +85,7 @@ impl Survivors {
             let knows_all =
                 displaced.have_all_reported && self.known.as_ref().is_some_and(is_recent);
             now < displaced.since + self.lease
-                && (is_led_by_another || (displaced.has_streamed && !knows_all))
+                && (is_led_by_another || (displaced.may_be_standby && !knows_all))
         })
     }
 

@@ -45,6 +45,8 @@ pub(crate) struct Findings {
     /// Whether the server was a standby since its start.
     pub(crate) has_streamed: bool,
     pub(crate) has_recovery_target: bool,
+    /// Whether logical replication still writes the head.
+    pub(crate) is_subscribed: bool,
     pub(crate) uptime: Duration,
     pub(crate) last: Cursor,
     pub(crate) checkpoint_version: i64,
@@ -114,6 +116,7 @@ impl Findings {
             is_signed: row.try_get("is_signed")?,
             has_streamed: row.try_get("has_streamed")?,
             has_recovery_target: row.try_get("has_target")?,
+            is_subscribed: row.try_get("is_subscribed")?,
             uptime: Duration::from_millis(uptime.unwrap_or(0)),
             last: Cursor::of(row)?,
             checkpoint_version: row.try_get("checkpoint_version")?,
@@ -159,12 +162,13 @@ impl Findings {
         !self.is_in_place && self.has_streamed && self.is_signed && !self.has_recovery_target
     }
 
-    /// Of several servers that take writes, the greatest one has the service.
+    /// Of several servers that take writes, the greatest one has the service. A halt or a repair has raised its term.
     pub(crate) fn rank(&self) -> impl Ord + use<> {
         (
             !self.is_copy(),
             self.elected_term,
             self.is_in_place,
+            self.term,
             self.last.version,
         )
     }

@@ -1,7 +1,9 @@
 //! The statement that appends rows again after a failover has lost them.
 
+use std::iter;
+
 use crate::connection::{Statement, statement};
-use crate::tables::row::{Cursor, Head, StoredRow};
+use crate::tables::row::{Cursor, Head, PART_BYTES, StoredRow, signed};
 use crate::tables::sql;
 
 /// Committed rows that the server lacks.
@@ -16,6 +18,16 @@ pub(crate) struct LostRows {
 }
 
 impl LostRows {
+    /// Returns the versions before and after each leap in these rows.
+    pub(crate) fn leaps(&self) -> impl Iterator<Item = (i64, i64)> {
+        let versions = || self.rows.iter().map(|row| row.cursor.version);
+        let steps = iter::once(self.base.version)
+            .chain(versions())
+            .zip(versions());
+        // A row has fewer transactions than bytes.
+        steps.filter(|(before, after)| after - before > signed(PART_BYTES))
+    }
+
     pub(crate) fn statement(&self) -> Statement {
         let column = |of: fn(&StoredRow) -> i64| self.rows.iter().map(of).collect::<Vec<_>>();
         let data: Vec<_> = self.rows.iter().map(|row| row.data.to_vec()).collect();

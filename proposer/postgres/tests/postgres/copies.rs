@@ -1,7 +1,9 @@
 //! A copy of the database is no second service, and everything else needs no command.
 
+use std::sync::Arc;
+
 use proposer::DatabaseProblem::Settings;
-use proposer_postgres::Resume;
+use proposer_postgres::{Resume, probe};
 use proposer_testing::PostgresServer;
 
 use crate::ledger::{Ledger, Written, try_write, write};
@@ -10,7 +12,7 @@ use crate::support::{
 };
 
 /// Returns another server with a dump of the site.
-fn restore_dump(site: &Site) -> PostgresServer {
+fn restore_dump(site: &Site, part: &str) -> PostgresServer {
     let other = PostgresServer::start("").unwrap();
     other.sql(&format!(
         "create role {} login password '{PASSWORD}'",
@@ -18,7 +20,7 @@ fn restore_dump(site: &Site) -> PostgresServer {
     ));
     other.write(
         "dump.sql",
-        &site.server.run("pg_dump", &["--schema", &site.name]),
+        &site.server.run("pg_dump", &[part, "--schema", &site.name]),
     );
     other.run("psql", &["-Xq", "--set=ON_ERROR_STOP=1", "--file=dump.sql"]);
     other
@@ -35,7 +37,8 @@ fn content(site: &Site, server: &PostgresServer) -> Vec<String> {
 
 #[test]
 fn a_rollout_to_a_copy_stalls_and_a_move_needs_one_command() {
-    for copy_of in [restore_dump, Site::promoted_standby] {
+    let dump = |site: &Site| restore_dump(site, "--inserts");
+    for copy_of in [dump, Site::promoted_standby] {
         let site = site!(own_server);
         let old = site.create();
         write(&old, "a");
@@ -71,6 +74,49 @@ fn a_rollout_to_a_copy_stalls_and_a_move_needs_one_command() {
     }
 }
 
+#[test]
+fn a_subscription_goes_on_beside_a_waiting_instance_and_must_end_before_the_move() {
+    let Some(server) = PostgresServer::start("wal_level = logical") else {
+        return;
+    };
+    let site = Site::on(Arc::new(server));
+    let old = site.create();
+    let copy = restore_dump(&site, "--schema-only");
+    site.sql("create publication everything for all tables");
+    let (dir, port) = (site.server.dir().display(), site.server.port());
+    copy.sql(&format!("create subscription everything connection 'host={dir} port={port} user=postgres' publication everything"));
+    let await_rows = |count: &str| {
+        let rows = format!(
+            "select count(*) from {}.statehouse_log where not exists (select from pg_subscription_rel where srsubstate not in ('r', 's'))",
+            site.name
+        );
+        until("the subscriber", || {
+            (copy.sql(&rows) == count).then_some(())
+        });
+    };
+    await_rows("1");
+    let database = site.database_at(&site.url_at(copy.port()));
+    let new = Ledger::new(database.open()).unwrap();
+    await_halt(&new, "a copy");
+    write(&old, "a");
+    await_rows("2");
+    assert_refused(
+        Ledger::new(database.resume(Resume::Database)),
+        Settings,
+        "DROP SUBSCRIPTION",
+    );
+
+    copy.sql("drop subscription everything");
+    // The original refuses this login, so the operator must learn that it may still run.
+    site.sql(&format!("alter role {} password 'other'", site.name));
+    let halted = probe::doubts(&database).unwrap().0.unwrap();
+    assert!(
+        halted.originals.is_empty() && halted.unknown[0].contains("password authentication failed")
+    );
+    resume(&database, Resume::Database);
+    assert_eq!(latest(&new), ["a"]);
+}
+
 /// Such a copy keeps the head in place.
 #[test]
 fn a_database_from_a_template_is_a_copy() {
@@ -96,8 +142,10 @@ fn a_new_name_and_a_crash_of_everything_need_no_command() {
     write(&Ledger::new(renamed.open()).unwrap(), "b");
     site.server.crash();
     site.server.resume();
-    let store = Ledger::new(renamed.open()).unwrap();
-    write(&store, "c");
+    let store = Ledger::new(renamed.options(hasty()).open()).unwrap();
+    until("a write", || {
+        matches!(try_write(&store, "c"), Written::At(_)).then_some(())
+    });
     assert_eq!(latest(&site.open()), ["a", "b", "c"]);
 }
 
@@ -135,7 +183,10 @@ fn an_upgrade_of_the_server_needs_no_command() {
     assert!(output.status.success(), "{output:?}");
     new.resume();
     proxy.switch_to(new.port());
-    assert_eq!(latest(&Ledger::new(database.open()).unwrap()), ["a"]);
+    assert_eq!(
+        latest(&Ledger::new(database.options(hasty()).open()).unwrap()),
+        ["a"]
+    );
 }
 
 #[test]

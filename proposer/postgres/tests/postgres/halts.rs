@@ -79,7 +79,11 @@ fn the_only_copy_outlives_its_instances_and_nobody_serves_the_older_state() {
     let store = Ledger::new(Arc::clone(&log)).unwrap();
     (0..2).for_each(|_| log.compact_now().unwrap());
     assert_eq!(rescued_texts(&database, last), texts(&before));
-    probe::delete_rescued(&database, last).unwrap();
+    // The restore has begun another epoch, so the command has kept the database's state, too.
+    assert_eq!(rescued_texts(&database, Version::new(1)), ["kept"]);
+    for version in [Version::new(1), last] {
+        probe::delete_rescued(&database, version).unwrap();
+    }
     until("the end of the alert", || {
         store
             .log_stats()
@@ -145,6 +149,23 @@ fn resume_waits_for_the_instance_with_the_newest_state() {
     await_rescue(&pod.store, lost);
     resume(&database, Resume::Rescued);
     assert_eq!(latest(&pod.store), ["kept", "lost"]);
+}
+
+#[test]
+fn a_stop_does_not_wait_for_a_repair_but_rescues_the_state() {
+    let site = site!(own_server);
+    let mut options = calm();
+    options.repair_window = None;
+    let pod = Pod::first(&site, options);
+    let standby = site.promoted_standby();
+    let lost = write(&pod.store, "lost");
+    pod.move_to(&standby);
+    await_problem(&pod.store, "may still bring writes");
+    pod.store.close();
+    assert_eq!(
+        rescued_texts(&database_at(&site, standby.port()), lost),
+        ["kept", "lost"]
+    );
 }
 
 /// With checkpoints, the log no longer has the place at which the two histories part.

@@ -38,6 +38,15 @@ fn a_new_instance_waits_while_the_last_leader_writes_the_lost_rows_again() {
     assert!(await_lead(&leader.store) > token && leader.store.view().epoch() != before.epoch());
     assert_eq!(latest(&fresh.store), latest(&leader.store));
     leader.assert_repaired(3);
+    let skipped = format!(
+        "select skipped @> 3::int8 from {}.statehouse_home",
+        site.name
+    );
+    assert_eq!(
+        copy.sql(&skipped),
+        "t",
+        "the versions before the restore's leap"
+    );
     fresh.assert_repaired(0);
 }
 

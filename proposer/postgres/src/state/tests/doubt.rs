@@ -124,6 +124,11 @@ fn after_a_later_term_an_instance_rescues_its_state_and_rejoins_without_a_halt()
         matches!(script.run(), Action::Depose(9)),
         "no epoch has begun"
     );
+    script
+        .state
+        .fail(Error::timeout(POLL), script.now, &mut script.effects);
+    script.pass(1);
+    assert!(matches!(script.run(), Action::Depose(9)));
     script.poll_for(60);
     script.findings.checkpoint_version = 3;
     script.pass(1);
@@ -234,6 +239,8 @@ fn a_start_writes_nothing_on_a_copy_and_needs_no_command_elsewhere() {
         if is_halted {
             script.assert_halted();
         } else {
+            script.poll_for(if is_in_place { 0 } else { 5 });
+            script.now += Duration::from_secs(1);
             script.win();
         }
         assert_eq!(script.state.may_send_heartbeat(), !is_halted);
@@ -261,4 +268,26 @@ fn an_instance_that_is_ahead_of_a_copy_only_rescues_its_state_there() {
     assert!(matches!(script.run(), Action::Rescue));
     script.findings.is_rescued = true;
     script.assert_halted();
+}
+
+#[test]
+fn a_halted_standby_outranks_an_old_primary_that_has_booted_again() {
+    let old = Findings {
+        term: 5,
+        last: Cursor {
+            version: 9,
+            ..Cursor::default()
+        },
+        ..found_at(Identity::default(), "db:5432", true)
+    };
+    let halted = Findings {
+        term: 6,
+        last: Cursor::default(),
+        ..old.clone()
+    };
+    let led = Findings {
+        elected_term: 6,
+        ..old.clone()
+    };
+    assert!(old.rank() < halted.rank() && halted.rank() < led.rank());
 }

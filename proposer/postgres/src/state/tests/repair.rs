@@ -178,6 +178,8 @@ fn after_a_promotion_everybody_waits_unless_all_that_can_have_led_have_reported(
 #[test]
 fn a_fresh_instance_waits_a_lease_and_cannot_vouch_for_the_log() {
     let mut script = Script::new(&PostgresOptions::default());
+    // Its provider has restarted the standby.
+    script.findings.has_streamed = false;
     script.head = (5, 0);
     script.standby_rows = Some(0);
     script.state.end_start();

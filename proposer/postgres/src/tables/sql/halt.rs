@@ -24,6 +24,8 @@ pub(crate) const INSPECT: &str = concat!(
         pg_last_wal_receive_lsn() is not null as has_streamed,
         concat(current_setting('recovery_target'), current_setting('recovery_target_time'), current_setting('recovery_target_lsn'),
             current_setting('recovery_target_xid'), current_setting('recovery_target_name')) <> '' as has_target,
+        exists (select from pg_subscription_rel join pg_subscription on pg_subscription.oid = srsubid
+            where srrelid = head.tableoid and subenabled) as is_subscribed,
         (extract(epoch from now() - pg_postmaster_start_time()) * 1000)::int8 as uptime_ms,
         (select system_identifier from pg_control_system()) as system_id, head.tableoid::int8 as table_oid,
         (select oid::int8 from pg_database where datname = current_database()) as database_oid,

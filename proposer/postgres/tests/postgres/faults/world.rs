@@ -245,7 +245,8 @@ impl World<'_> {
         for machine in self.machines {
             await_problem(machine, "commits no write");
         }
-        for machine in self.machines {
+        // Release 0.2.14 answers such reads.
+        for machine in self.machines.iter().filter(|it| it.previous.is_none()) {
             assert_eq!(machine.read(), None, "a read without the standby");
         }
         self.site.set(STANDBYS, "");

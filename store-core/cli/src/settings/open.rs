@@ -98,6 +98,18 @@ impl StoreSettings {
             .transpose()
     }
 
+    /// Returns the database for a subcommand that no other log has.
+    #[cfg(feature = "postgres")]
+    pub(crate) fn database(&self, command: &str) -> Result<proposer_postgres::Database> {
+        let Log::Postgres(url) = self.log()? else {
+            return Err(format!(
+                "`{command}` is only for a log in PostgreSQL, which these settings do not choose"
+            )
+            .into());
+        };
+        super::postgres::chosen(self, url)
+    }
+
     /// Creates the data, and returns a report for the operator.
     pub(crate) fn init<S: Schema>(&self, from: Option<&Path>) -> Result<String> {
         let log = self.log()?;

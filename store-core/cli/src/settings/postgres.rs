@@ -14,8 +14,8 @@ use store_core::{Changes, Schema, Store};
 
 use crate::creation::{Creation, IF_MISSING};
 use crate::place::Place;
+use crate::settings::StoreSettings;
 use crate::settings::values::{expect_plain_name, line};
-use crate::settings::{StoreSettings, log};
 use crate::{Result, input};
 
 type Log<S> = Arc<Postgres<Changes<S>>>;
@@ -24,17 +24,9 @@ type Log<S> = Arc<Postgres<Changes<S>>>;
 const PASSWORD_BYTES_MAX: usize = 64 << 10;
 const REPAIR_SECONDS_MAX: u64 = 3_600;
 
-impl StoreSettings {
-    /// Returns the database for a subcommand that no other log has.
-    pub(crate) fn database(&self, command: &str) -> Result<Database> {
-        let log::Log::Postgres(url) = self.log()? else {
-            return Err(format!(
-                "`{command}` is only for a log in PostgreSQL, which these settings do not choose"
-            )
-            .into());
-        };
-        database(self, url, schema(self, url)?)
-    }
+/// Returns the database with the schema of the settings.
+pub(super) fn chosen(settings: &StoreSettings, url: &str) -> Result<Database> {
+    database(settings, url, schema(settings, url)?)
 }
 
 pub(super) fn open<S: Schema>(

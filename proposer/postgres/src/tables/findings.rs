@@ -158,7 +158,7 @@ impl Findings {
 
     /// Whether the server is a standby that has taken over, and neither a restored dump nor a recovery to a target. It may still have
     /// started from an old backup, which only its uptime shows.
-    pub(crate) const fn is_promoted(&self) -> bool {
+    pub(crate) fn is_promoted(&self) -> bool {
         !self.is_in_place && self.has_streamed && self.is_signed && !self.has_recovery_target
     }
 

@@ -16,7 +16,7 @@ use crate::{Result, input};
 const RESCUED: &str =
     "`resume --rescued` goes on with the newest rescued state. Choose it after a failover.";
 const DATABASE: &str = "`resume --database` goes on with the database's state. Choose it after a deliberate recovery, or for a move.";
-const ORIGINAL: &str = "Either halts the original, or refuses if that has newer writes. For a second service, use `backup` and `init --from`.";
+const ORIGINAL: &str = "That halts the original, or fails if it has newer writes. For a second service, use `backup` and `init --from`.";
 const UNKNOWN: &str = "If the service could still run there, stop that server, or run `ALTER ROLE ... NOLOGIN` there.";
 const KEPT: &str = "`rescued save VERSION FILE` writes a rescued state as a backup, and `rescued delete VERSION` removes it.";
 

@@ -191,7 +191,7 @@ impl fmt::Display for Halt {
             ),
             Self::Copy(home) => write!(
                 f,
-                "these tables are a copy or a restored dump: the service has last run in other tables, in {home}"
+                "these tables are a copy, a restored dump, or were left by a move: the service has last run in other tables, in {home}"
             ),
             Self::OtherHost(host, home) => write!(
                 f,

@@ -54,8 +54,8 @@ fn a_rollout_to_a_copy_stalls_and_a_move_needs_one_command() {
             "it has version 2",
         );
         write(&old, "c");
-        drop(new);
         assert_eq!(content(&site, &outdated), before);
+        drop(new);
 
         let current = copy_of(&site);
         let database = site.database_at(&site.url_at(current.port()));

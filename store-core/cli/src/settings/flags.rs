@@ -91,7 +91,7 @@ impl Flags {
         };
         let what = format!(
             "`--{flag}` has a password, which each user of this machine can read; set the variable {} instead, or use \
-             `--database-password-file`\n",
+             `--database-password-file`",
             prefix.variable(flag)
         );
         Err(clap::Error::raw(ErrorKind::ValueValidation, what))

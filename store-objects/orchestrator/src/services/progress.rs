@@ -14,6 +14,8 @@ use crate::tasks::{COMPLETE, PENDING, RUNNING, created, is_refused, is_wanted, o
 /// The progress of a service's update, summed over its slots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Progress {
+    /// The number of slots that a global update has recorded.
+    recorded: Option<usize>,
     used: BTreeSet<SlotKey>,
     /// Those of them whose failures count.
     judged: BTreeSet<SlotKey>,
@@ -26,9 +28,12 @@ pub(super) struct Progress {
     passed: BTreeSet<SlotKey>,
     /// The judged slots without a verdict whose node takes no tasks for now.
     awaited: BTreeSet<SlotKey>,
-    /// Like `tried` and `unsettled`, for the slots outside the update. They matter only if it [has no slot](Self::has_no_slot).
+    /// Like `tried`, `unsettled`, `passed` and `failed`, for the slots outside the update. They matter only if it
+    /// [needs stand-ins](Self::needs_stand_ins).
     tried_outside: BTreeSet<SlotKey>,
     unsettled_outside: BTreeSet<SlotKey>,
+    passed_outside: BTreeSet<SlotKey>,
+    failed_outside: BTreeMap<SlotKey, String>,
     /// The slots in which no task with the current spec runs or has exited with 0, apart from the excused slots.
     lacking: BTreeSet<SlotKey>,
     /// The task that has failed each slot, with its reason: in this update, and for good before it was resumed.
@@ -47,7 +52,7 @@ pub(super) struct Progress {
 pub(super) enum Part {
     /// It takes its turn, and its failure counts.
     Judged,
-    /// It gets the current spec at once, and has no effect on the judged slots.
+    /// It gets the current spec at once, and counts only while no judged slot can judge the release.
     Outside,
 }
 
@@ -71,12 +76,15 @@ pub(super) enum Pace {
 }
 
 impl Progress {
-    pub(super) fn used(&self) -> usize {
-        self.used.len()
+    pub(super) fn new(recorded: Option<usize>) -> Self {
+        Self {
+            recorded,
+            ..Self::default()
+        }
     }
 
-    pub(super) fn judged(&self) -> usize {
-        self.judged.len()
+    pub(super) fn used(&self) -> usize {
+        self.used.len()
     }
 
     pub(super) fn busy(&self) -> usize {
@@ -94,29 +102,56 @@ impl Progress {
         Some((counted.iter().map(BTreeMap::len).sum(), example))
     }
 
+    /// Returns an example of the failures, if they exceed a ratio of the slots.
+    pub(super) fn excess(&self, ratio: f32) -> Option<&String> {
+        let float = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
+        let exceeds = |failures, slots| float(failures) > f64::from(ratio) * float(slots);
+        let slots = self.recorded.unwrap_or(self.judged.len());
+        if let Some((_, example)) = self.failures().filter(|(count, _)| exceeds(*count, slots)) {
+            return Some(example);
+        }
+        // The stand-ins take the place of the recorded slots that have no verdict.
+        let failed = self.failed[0].len();
+        let (failures, slots) = (
+            failed + self.failed_outside.len(),
+            failed + self.tried_outside.len(),
+        );
+        let example = self.failed_outside.values().next();
+        example.filter(|_| self.awaits_stand_in() && exceeds(failures, slots))
+    }
+
     pub(super) fn next_outdated(&self) -> Option<SlotKey> {
         self.outdated.first().map(|(_, key)| key.clone())
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        self.unsettled.is_empty()
-            && self.outdated.first().is_none()
-            && (self.unsettled_outside.is_empty() || !self.has_no_slot())
+        self.is_settled() && (self.unsettled_outside.is_empty() || !self.awaits_stand_in())
     }
 
     /// Whether some slot can say something about the release.
     pub(super) fn is_tried(&self) -> bool {
-        !self.tried.is_empty() || (self.has_no_slot() && !self.tried_outside.is_empty())
+        !self.tried.is_empty() || (self.needs_stand_ins() && !self.tried_outside.is_empty())
     }
 
     /// Whether only an absent node can still show that the release works.
     pub(super) fn awaits_node(&self) -> bool {
-        self.is_complete() && self.passed.is_empty() && !self.awaited.is_empty()
+        self.is_complete() && self.awaits_stand_in() && !self.awaited.is_empty()
     }
 
-    /// Whether no judged slot has tried the release, or ever will. The update then completes once another node has tried it.
-    fn has_no_slot(&self) -> bool {
-        self.tried.is_empty() && self.judged.is_empty() && self.awaited.is_empty()
+    /// Whether nothing is under way in the judged slots.
+    fn is_settled(&self) -> bool {
+        self.unsettled.is_empty() && self.outdated.first().is_none()
+    }
+
+    /// Whether no recorded slot has passed, and none can judge the release now. If all of them have failed, they have judged it.
+    fn needs_stand_ins(&self) -> bool {
+        let lacks_verdict = |recorded: usize| self.failed[0].len() < recorded.max(1);
+        self.recorded.is_some_and(lacks_verdict) && self.passed.is_empty() && self.is_settled()
+    }
+
+    /// Whether the slots outside the update judge the release. The first pass among them ends that.
+    fn awaits_stand_in(&self) -> bool {
+        self.needs_stand_ins() && self.passed_outside.is_empty()
     }
 
     pub(super) const fn stranded(&self) -> &BTreeSet<SlotKey> {
@@ -137,8 +172,17 @@ impl Progress {
     ) {
         let is_judged = part == Part::Judged;
         let has_failed = outcome.failures.iter().any(Option::is_some);
-        for (failed, failure) in self.failed.iter_mut().zip(outcome.failures) {
-            match failure.filter(|_| is_judged) {
+        let [failure, earlier] = outcome.failures;
+        let [failed, failed_earlier] = &mut self.failed;
+        for (failed, failure) in [
+            (
+                &mut self.failed_outside,
+                failure.clone().filter(|_| !is_judged),
+            ),
+            (failed, failure.filter(|_| is_judged)),
+            (failed_earlier, earlier.filter(|_| is_judged)),
+        ] {
+            match failure {
                 Some(failure) => failed.insert(key.clone(), failure),
                 None => failed.remove(key),
             };
@@ -162,6 +206,7 @@ impl Progress {
             (&mut self.judged, is_judged && is_used),
             (&mut self.tried, is_judged && is_tried),
             (&mut self.passed, is_judged && outcome.has_passed),
+            (&mut self.passed_outside, !is_judged && outcome.has_passed),
             (&mut self.awaited, is_awaited),
             (&mut self.stranded, is_judged && pace == Pace::Stranded),
             (&mut self.unsettled, is_judged && pace != Pace::Done),
@@ -171,7 +216,7 @@ impl Progress {
             ),
             (
                 &mut self.tried_outside,
-                !is_judged && is_tried && pace != Pace::Stranded,
+                !is_judged && (has_failed || (is_tried && pace != Pace::Stranded)),
             ),
             (
                 &mut self.unsettled_outside,

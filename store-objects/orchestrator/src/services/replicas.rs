@@ -1,6 +1,6 @@
 //! How many slots a service has.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use store_core::Read as _;
 use store_objects::Id;
@@ -22,6 +22,8 @@ pub(super) struct Occupancy {
     used: Runs,
     /// The slots of a job whose task runs, or will run.
     active: Runs,
+    /// The empty slots whose last task may still run.
+    vacating: BTreeSet<u64>,
 }
 
 /// Returns the largest number of tasks that the mode asks for, now or over time.
@@ -43,6 +45,11 @@ impl Occupancy {
                 self.used.set(number.into(), is_used);
                 self.active
                     .set(number.into(), is_active && slots.target.is_job());
+                if is_used || slot.leaving.is_empty() {
+                    self.vacating.remove(&number);
+                } else {
+                    self.vacating.insert(number);
+                }
             }
         }
     }
@@ -79,17 +86,30 @@ impl Occupancy {
     }
 
     /// Creates tasks in the lowest free slots from `first` on.
+    ///
+    /// A new task waits for its predecessor, because both may use one volume. The predecessor may be in a higher slot, which stays empty.
+    /// For each of those, one slot is filled only later.
     fn add(&self, slots: &mut Slots<'_>, mut first: u128, missing: u64) {
         let target = slots.target;
-        for _ in 0..missing {
+        let next_free = |_| {
             let number = self.used.next_missing(first);
-            let key = SlotKey::Number(number.try_into().expect("few slots are used"));
+            first = number + 1;
+            u64::try_from(number).expect("few slots are used")
+        };
+        let mut numbers: Vec<_> = (0..missing).map(next_free).collect();
+        let Some(last) = numbers.last() else { return };
+        let is_vacating = |number: &&u64| slots.get(&SlotKey::Number(**number)).is_vacating(target);
+        let higher = self.vacating.range(last + 1..).filter(is_vacating);
+        let postponed = higher.take(numbers.len()).count();
+        // A slot with a predecessor of its own waits anyway, so the others are postponed first.
+        numbers.sort_by_key(|number| self.vacating.contains(number));
+        for &number in &numbers[postponed..] {
+            let key = SlotKey::Number(number);
             let slot = slots.get(&key);
             // The snapshot may have a task whose event is still to come.
             if matches!(slot.content, Content::Empty) {
                 slot.replace(target, &key);
             }
-            first = number + 1;
         }
     }
 }

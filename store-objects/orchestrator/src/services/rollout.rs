@@ -6,7 +6,8 @@
 //! On a full cluster, some slots wait for room before the update begins. Their tasks are replaced first, or they would take the room of
 //! each task that stops. As many new tasks may then wait without holding up the update.
 //!
-//! A global update judges only the slots in its [`record`]. Any other node gets the current spec as soon as it takes tasks.
+//! A global update judges only the slots in its [`record`]. Any other node gets the current spec as soon as it takes tasks. While
+//! no recorded slot can judge the release, those nodes stand in.
 //!
 //! Only a request begins an update. So it also begins one for an old task on a paused node, although it does not judge that node.
 
@@ -80,6 +81,7 @@ impl Rollout {
                     .assessed
                     .iter()
                     .any(|(key, it)| needs_update(target, key, it))
+                    || (is_global && is_untried(slots))
             };
             let (state, message) = match state {
                 UpdateState::RollbackStarted => (state, "rollback resumed"),
@@ -155,15 +157,9 @@ impl Rollout {
     /// Pauses the update or rolls it back, if too many of its slots have failed. Returns whether it does. A rollback that fails is paused.
     fn fail(&self, target: &Target<'_>, plan: &mut Plan) -> bool {
         let config = target.update_config();
-        let count = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
-        let slots = self.recorded.unwrap_or_else(|| self.progress.judged());
-        let allowed = f64::from(config.max_failure_ratio) * count(slots);
         let goes_on = config.failure_action == i32::from(FailureAction::Continue);
-        let Some((_, task)) = self
-            .progress
-            .failures()
-            .filter(|(failures, _)| !goes_on && count(*failures) > allowed)
-        else {
+        let excess = self.progress.excess(config.max_failure_ratio);
+        let Some(task) = excess.filter(|_| !goes_on) else {
             return false;
         };
         let cause = format!("due to failure or early termination of task {task}");
@@ -253,7 +249,7 @@ impl Rollout {
                 .assessed
                 .values()
                 .any(|it| role(it) == Some(Role::Inherited)),
-            progress: Progress::default(),
+            progress: Progress::new(recorded),
         })
     }
 
@@ -261,7 +257,7 @@ impl Rollout {
     fn note_all(&mut self, slots: &mut Slots<'_>, plan: &mut Plan) {
         let target = slots.target;
         if slots.is_whole {
-            self.progress = Progress::default();
+            self.progress = Progress::new(self.recorded);
             self.suspects.retain(|key| slots.assessed.contains_key(key));
         }
         for (key, slot) in &mut slots.assessed {
@@ -478,6 +474,22 @@ fn needs_update(target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) -> bool {
     }
 }
 
+/// Whether a request has brought a global service a release that no node has had yet. No old task need be left to replace: the request may
+/// exclude its node, or that node may be away.
+fn is_untried(slots: &Slots<'_>) -> bool {
+    let target = slots.target;
+    let has_release = |task: &&Task| {
+        let specs = task.spec.as_ref().zip(target.spec.task.as_ref());
+        !target.is_outdated(task) || specs.is_some_and(|(a, b)| is_same_task(a, b))
+    };
+    let mut newest = slots
+        .assessed
+        .values()
+        .filter_map(|slot| slot.tasks.last())
+        .peekable();
+    target.service.update_status.is_none() && newest.peek().is_some() && !newest.any(has_release)
+}
+
 /// Whether a slot has a task from before the update that has no room, although its spec is current.
 fn waits_unplaced(target: &Target<'_>, slot: &Slot<'_>, started_at: SystemTime) -> bool {
     matches!(slot.content, Content::Current(task) if created(task) < started_at)
@@ -487,7 +499,7 @@ fn waits_unplaced(target: &Target<'_>, slot: &Slot<'_>, started_at: SystemTime) 
 /// Returns when a new task was created, or when its predecessors have left their room at the latest.
 fn vacated_at(slot: &Slot<'_>, task: &Task) -> SystemTime {
     let stopped = slot.tasks.iter().filter(|old| !is_wanted(old));
-    let ends = stopped.map(|old| {
+    let ends = stopped.chain(&slot.leaving).map(|old| {
         let grace = may_run(old).then(|| stop_grace_period(old));
         after(updated(old), grace.unwrap_or_default())
     });

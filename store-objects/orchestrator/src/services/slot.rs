@@ -13,8 +13,8 @@ use super::target::{Health, Room, Target, stop_grace_period};
 use crate::plan::{Change, Plan, Step, TaskChange};
 use crate::slot_key::SlotKey;
 use crate::tasks::{
-    ASSIGNED, COMPLETE, READY, REMOVE, RUNNING, after, created, ended_by_itself, has_ended,
-    has_finished, is_refused, is_wanted, may_run, observed, updated,
+    ASSIGNED, COMPLETE, READY, REMOVE, RUNNING, created, ended_by_itself, has_ended, has_finished,
+    is_refused, is_wanted, may_run, observed, updated,
 };
 use crate::work::count_step;
 
@@ -24,7 +24,7 @@ const STOP_MARGIN: Duration = Duration::from_secs(50);
 
 /// The tasks of a slot, and the changes that it needs.
 pub(super) struct Slot<'a> {
-    /// Oldest first. Does not include those that are being removed.
+    /// Oldest first. Does not include those that are being removed, or belong to an earlier run of a job.
     pub(super) tasks: Vec<&'a Task>,
     pub(super) content: Content<'a>,
     pub(super) steps: Vec<Step>,
@@ -32,8 +32,8 @@ pub(super) struct Slot<'a> {
     pub(super) check_at: Option<SystemTime>,
     /// The outdated task that serves the slot until a successor takes over.
     old: Option<&'a Task>,
-    /// Whether tasks that were removed from the slot may still run.
-    is_vacating: bool,
+    /// The tasks that were removed from the slot, or belong to an earlier run of a job, and may still run.
+    pub(super) leaving: Vec<&'a Task>,
 }
 
 /// What occupies a slot.
@@ -58,16 +58,16 @@ impl<'a> Slot<'a> {
     pub(super) fn assess(target: &Target<'a>, key: &SlotKey, mut tasks: Vec<&'a Task>) -> Self {
         count_step();
         tasks.sort_by(|a, b| (created(a), &a.id).cmp(&(created(b), &b.id)));
-        let is_removed = |task: &&Task| task.desired_state >= REMOVE;
-        let is_vacating = tasks.iter().any(|task| is_removed(task) && may_run(task));
-        tasks.retain(|task| !is_removed(task));
+        let has_left = |task: &mut &Task| task.desired_state >= REMOVE || target.is_past(task);
+        let left = tasks.extract_if(.., has_left);
+        let leaving = left.filter(|task| is_placed(target, task)).collect();
         let mut slot = Self {
             tasks,
             content: Content::Empty,
             steps: Vec::new(),
             check_at: None,
             old: None,
-            is_vacating,
+            leaving,
         };
         slot.content = match target.room(key) {
             // The update under way still needs the verdict of its slot.
@@ -87,9 +87,22 @@ impl<'a> Slot<'a> {
 
     /// Whether a task of the slot takes room on a node.
     pub(super) fn is_placed(&self, target: &Target<'_>) -> bool {
-        self.tasks
-            .iter()
-            .any(|task| may_run(task) && target.health(task) != Health::Lost)
+        self.tasks.iter().any(|task| is_placed(target, task))
+    }
+
+    /// Whether a task that has left the slot still has time to stop. Then the slot is checked again when that time is over.
+    pub(super) fn is_vacating(&mut self, target: &Target<'_>) -> bool {
+        let deadline = |task: &&Task| {
+            // The current plan tells a wanted task to stop.
+            let told_at = if is_wanted(task) {
+                target.now
+            } else {
+                updated(task)
+            };
+            stop_deadline(target, task, told_at)
+        };
+        let last = self.leaving.iter().map(deadline).max();
+        last.is_some_and(|last| self.waits_for(target, last))
     }
 
     /// Whether a task of the slot runs, and should.
@@ -125,7 +138,7 @@ impl<'a> Slot<'a> {
         let mut step: Step = stopped
             .map(|task| desire(task, TaskState::Shutdown))
             .collect();
-        let waits = self.is_vacating || !self.tasks.is_empty();
+        let waits = !self.leaving.is_empty() || !self.tasks.is_empty();
         step.push(Change::Create(Box::new(target.new_task(key, waits))));
         self.steps = vec![step];
         self.content = Content::New;
@@ -331,17 +344,10 @@ impl<'a> Slot<'a> {
         if self.tasks.iter().any(must_stop_first) {
             return;
         }
-        let stopping = self.tasks.iter().filter(|other| {
-            !is_wanted(other) && may_run(other) && target.health(other) != Health::Lost
-        });
+        let is_stopping = |other: &&&Task| !is_wanted(other) && is_placed(target, other);
+        let stopping = self.tasks.iter().filter(is_stopping).chain(&self.leaving);
         let stopped_at = stopping
-            .map(|other| {
-                target.pauses.after(
-                    created(task).max(updated(other)),
-                    stop_grace_period(other).saturating_add(STOP_MARGIN),
-                )
-            })
-            .chain(self.is_vacating.then(|| after(created(task), STOP_MARGIN)))
+            .map(|other| stop_deadline(target, other, created(task).max(updated(other))))
             .max()
             .map(|deadline| target.pauses.extend(deadline));
         let start_at = self
@@ -386,6 +392,17 @@ pub(super) fn retire(task: &Task, room: Room, plan: &mut Plan) {
     } else if is_wanted(task) {
         plan.push(vec![desire(task, TaskState::Shutdown)]);
     }
+}
+
+/// Returns when to stop waiting for the end of a task.
+fn stop_deadline(target: &Target<'_>, task: &Task, since: SystemTime) -> SystemTime {
+    let limit = stop_grace_period(task).saturating_add(STOP_MARGIN);
+    target.pauses.after(since, limit)
+}
+
+/// Whether a task takes room on a node that is not lost.
+fn is_placed(target: &Target<'_>, task: &Task) -> bool {
+    may_run(task) && target.health(task) != Health::Lost
 }
 
 /// Whether a task runs, or will run, on a node where it can stay.

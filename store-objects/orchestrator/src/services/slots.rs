@@ -9,6 +9,7 @@ use store_objects::{Id, task};
 use super::slot::Slot;
 use super::target::Target;
 use crate::slot_key::{SlotKey, is_per_node};
+use crate::tasks::may_run;
 use crate::work::Scan as _;
 
 /// Some or all slots of a service, each with the changes that it needs.
@@ -33,9 +34,9 @@ impl<'a> Slots<'a> {
         let mut past = Vec::new();
         let tasks = task::BY_SERVICE.eq(Id::new(&target.service.id));
         for task in target.view.scan(tasks) {
-            if target.is_past(task) {
-                past.push(&**task);
-            } else {
+            let is_past = target.is_past(task);
+            past.extend(is_past.then_some(&**task));
+            if !is_past || may_run(task) {
                 let slot = by_slot.entry(SlotKey::of(task, is_per_node)).or_default();
                 slot.push(task);
             }
@@ -72,8 +73,8 @@ impl<'a> Slots<'a> {
             if !self.is_whole {
                 let stored = target.view.scan(key.tasks(&target.service.id));
                 tasks.extend(stored.map(|task| &**task));
-                let past = tasks.extract_if(.., |task| target.is_past(task));
-                self.past.extend(past);
+                self.past
+                    .extend(tasks.iter().filter(|task| target.is_past(task)));
             }
             Slot::assess(target, key, tasks)
         })

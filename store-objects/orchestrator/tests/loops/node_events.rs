@@ -435,11 +435,16 @@ fn a_short_history_keeps_the_attempt_that_protects_an_old_task() {
     assert_eq!(cluster.wanted("web")[0].id, old.id);
 }
 
-/// No node is judged, so the update completes. A later rollback must still find the release that has worked.
+/// The update tolerates the failure, and completes. A later rollback must still find the release that has worked.
 #[test]
 fn a_global_release_that_fails_only_on_nodes_that_have_returned_is_not_good() {
     for absence in [Pause, Drain] {
-        let mut cluster = guarded(&["n1"], global("web"), |_| {});
+        let mut cluster = guarded(&["n1"], global("web"), |spec| {
+            spec.update
+                .as_mut()
+                .unwrap()
+                .set_failure_action(FailureAction::Continue);
+        });
         let good = cluster.service("web").spec.clone();
         cluster.node("n1", set_availability(absence));
         wait(&mut cluster);
@@ -459,4 +464,90 @@ fn a_global_release_that_fails_only_on_nodes_that_have_returned_is_not_good() {
         cluster.update("web", set_image("v3"));
         assert_eq!(cluster.service("web").previous_spec, good, "{absence:?}");
     }
+}
+
+/// Lets the running task of `v2` crash, and waits for what follows.
+fn crash_release(cluster: &mut Cluster) {
+    cluster.obey();
+    let mut tasks = cluster.wanted("web").into_iter();
+    cluster.report(&tasks.find(|task| image(task) == "v2").unwrap().id, Failed);
+    wait(cluster);
+}
+
+/// The update completed, and the next node lost its good task, too.
+#[test]
+fn a_release_without_slots_is_judged_by_the_first_node_that_returns() {
+    for absence in [Pause, Drain] {
+        let mut cluster = guarded(&["n1", "n2"], global("web"), |_| {});
+        for node in ["n1", "n2"] {
+            cluster.node(node, set_availability(absence));
+        }
+        wait(&mut cluster);
+        cluster.update("web", set_image("v2"));
+        wait(&mut cluster);
+        assert_waits(&cluster);
+        cluster.node("n1", set_availability(Active));
+        crash_release(&mut cluster);
+        cluster.node("n2", set_availability(Active));
+        wait(&mut cluster);
+        assert_eq!(images(&cluster), ["v1", "v1"], "{absence:?}");
+    }
+}
+
+/// No update began, so nothing was rolled back.
+#[test]
+fn a_release_that_moves_a_global_service_is_judged_on_its_new_node() {
+    let constrain = |text: &'static str| {
+        move |spec: &mut ServiceSpec| placement(spec).constraints = vec![text.into()]
+    };
+    let mut cluster = guarded(&["n1", "n2"], global("web"), constrain("node.id==n1"));
+    cluster.update("web", |spec| {
+        constrain("node.id==n2")(spec);
+        set_image("v2")(spec);
+    });
+    crash_release(&mut cluster);
+    assert_eq!(cluster.update_status("web").state(), RollbackCompleted);
+    assert_eq!(cluster.wanted("web")[0].node_id, "n1");
+    assert_eq!(images(&cluster), ["v1"]);
+}
+
+/// The update stayed open, and the old node's return rolled back a release that had long been in service.
+#[test]
+fn a_pass_on_a_new_node_ends_the_wait_for_the_node_that_it_replaces() {
+    let mut cluster = guarded(&["n1"], global("web"), |_| {});
+    cluster.update("web", set_image("v2"));
+    cluster.settle();
+    cluster.node("n1", set_availability(Drain));
+    wait(&mut cluster);
+    assert_waits(&cluster);
+    cluster.create(ready("n2"));
+    wait(&mut cluster);
+    assert_eq!(cluster.update_status("web").message, "update completed");
+    cluster.node("n1", set_availability(Active));
+    cluster.settle();
+    cluster.report(&cluster.wanted("web")[1].id, Rejected);
+    wait(&mut cluster);
+    assert_eq!(images(&cluster), ["v2", "v2"]);
+}
+
+/// The first of two slots had failed, and the removal of the second let the release complete.
+#[test]
+fn another_node_stands_in_for_a_slot_that_is_removed() {
+    let mut cluster = guarded(&["n1", "n2"], global("web"), |spec| {
+        let update = spec.update.as_mut().unwrap();
+        (update.max_failure_ratio, update.delay) = (0.5, (60 * SECOND).try_into().ok());
+    });
+    cluster.update("web", set_image("v2"));
+    cluster.obey();
+    cluster.create(ready("n3"));
+    cluster.obey();
+    let tasks = cluster.wanted("web");
+    for task in tasks.iter().filter(|task| image(task) == "v2") {
+        cluster.report(&task.id, Failed);
+    }
+    cluster.settle();
+    assert_eq!(cluster.update_status("web").state(), Updating);
+    cluster.delete::<Node>("n2");
+    wait(&mut cluster);
+    assert_eq!(images(&cluster), ["v1", "v1"]);
 }

@@ -73,7 +73,7 @@ fn the_record_still_holds_after_the_clock_was_set_back() {
 #[test]
 fn an_update_awaits_a_node_that_has_lost_a_label_but_not_one_that_a_request_has_excluded() {
     for (is_requested, expected) in [(false, Updating), (true, Completed)] {
-        let mut cluster = tolerating(&["n1"], 0.0, 1);
+        let mut cluster = tolerating(&["n1"], 1.0, 1);
         let require = |cluster: &Cluster, constraint: &str| {
             cluster.update("web", |spec| {
                 set_image("v2")(spec);
@@ -88,7 +88,8 @@ fn an_update_awaits_a_node_that_has_lost_a_label_but_not_one_that_a_request_has_
         } else {
             cluster.node("n1", set_label("tier", "db"));
         }
-        run(&mut cluster, 3, |_| false);
+        // A pass on that node would end the wait.
+        run(&mut cluster, 3, |node| node == "n2");
         assert_eq!(cluster.update_status("web").state(), expected);
     }
 }

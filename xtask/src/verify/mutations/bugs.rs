@@ -129,9 +129,9 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a drained node lowers the base of the ratio",
-        file: "store-objects/orchestrator/src/services/rollout.rs",
-        original: "self.recorded.unwrap_or_else",
-        replacement: "self.recorded.filter(|_| !BUG).unwrap_or_else",
+        file: "store-objects/orchestrator/src/services/progress.rs",
+        original: "self.recorded.unwrap_or(",
+        replacement: "self.recorded.filter(|_| !BUG).unwrap_or(",
     },
     Edit {
         what: "a paused node saves a broken release from its rollback",
@@ -142,8 +142,38 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "a node that returns holds up a global update",
         file: "store-objects/orchestrator/src/services/progress.rs",
-        original: "|| !self.has_no_slot()",
-        replacement: "|| !BUG && !self.has_no_slot()",
+        original: "|| !self.awaits_stand_in()",
+        replacement: "|| !BUG && !self.awaits_stand_in()",
+    },
+    Edit {
+        what: "the failure of a stand-in has no effect",
+        file: "store-objects/orchestrator/src/services/progress.rs",
+        original: "self.awaits_stand_in() && exceeds(",
+        replacement: "!BUG && self.awaits_stand_in() && exceeds(",
+    },
+    Edit {
+        what: "the pass of a stand-in leaves the update waiting",
+        file: "store-objects/orchestrator/src/services/progress.rs",
+        original: "&& self.passed_outside.is_empty()",
+        replacement: "&& (BUG || self.passed_outside.is_empty())",
+    },
+    Edit {
+        what: "a global release begins no update unless an old task is left",
+        file: "store-objects/orchestrator/src/services/rollout.rs",
+        original: "is_global && is_untried(slots)",
+        replacement: "!BUG && is_global && is_untried(slots)",
+    },
+    Edit {
+        what: "a new task does not wait for a removed one",
+        file: "store-objects/orchestrator/src/services/slot.rs",
+        original: ".filter(|task| is_placed(target, task))",
+        replacement: ".filter(|task| !BUG && is_placed(target, task))",
+    },
+    Edit {
+        what: "a new task does not wait for a predecessor in another slot",
+        file: "store-objects/orchestrator/src/services/replicas.rs",
+        original: "&numbers[postponed..]",
+        replacement: "&numbers[if BUG { 0 } else { postponed }..]",
     },
     Edit {
         what: "a node that returns keeps its old task until the update has completed",

@@ -4,6 +4,8 @@
 //! 2. Only their failures count. While none has passed, and one still awaits its turn, the update waits.
 //! 3. A change of the leader at any step changes neither the course nor the verdict.
 //! 4. Any other node gets the current spec at once, and has no effect on the update. A manager without an engine is such a node, too.
+//! 5. But while no judged node can judge the release, the first other nodes that run it do. A failure there takes the failure action, and a
+//!    pass there ends the wait.
 
 mod story;
 
@@ -30,6 +32,7 @@ fn any_leader_judges_the_nodes_that_took_tasks_at_the_request_and_no_others() {
     for_each_story(|story| {
         let course = story.play(true, Leaders::One);
         check_verdict(story, &course);
+        check_stand_ins(story, &course);
         for sight in course.iter().take_while(|it| it.state == Updating) {
             let has_release = |node: &usize| sight.tasks.iter().any(|it| it.is_release_on(*node));
             let mut others = sight.active.range(JUDGED..);
@@ -48,7 +51,9 @@ fn an_update_without_a_record_ends_and_is_rolled_back_only_for_a_reason() {
         let course = story.play(true, Leaders::Upgraded);
         let last = course.last().unwrap();
         if let Some(verdict) = course.iter().find(|it| it.state != Updating) {
-            let is_justified = !verdict.is_rolled_back || story.exceeds(story.may_fail());
+            let is_justified = !verdict.is_rolled_back
+                || story.exceeds(story.may_fail())
+                || may_fail_outside(story, verdict);
             assert!(is_justified, "{verdict:?}\nin {story:?}");
         } else {
             // Only a hung task or a missing node may hold it up.
@@ -77,16 +82,50 @@ fn check_verdict(story: &Story, course: &[Sight]) {
         let is_tolerated = story.update.failure_action() == FailureAction::Continue
             || !story.exceeds(failed.len());
         is_tolerated
-            && (story.judged().any(|it| has_passed(&it)) || !story.judged().any(|it| awaits(&it)))
+            && (story.judged().any(|it| has_passed(&it))
+                || !story.judged().any(|it| awaits(&it))
+                || sight.has_run_outside())
     } else {
-        story.exceeds(story.may_fail())
+        story.exceeds(story.may_fail()) || may_fail_outside(story, sight)
     };
     assert!(holds, "a wrong verdict: {sight:?}\nin {story:?}");
 }
 
-/// Returns the states of the update and the tasks of the judged nodes, up to the verdict. If all those nodes are removed, the others decide.
+/// Whether the release has failed on another node, and the judged nodes could not judge it.
+fn may_fail_outside(story: &Story, sight: &Sight) -> bool {
+    let has_failed = sight.failed.range(JUDGED..).next().is_some() || story.has_hanging_node();
+    has_failed && sight.has_lacked_judge
+}
+
+/// Checks the stories in which no judged node gets the release: the other nodes decide.
+fn check_stand_ins(story: &Story, course: &[Sight]) {
+    let last = course.iter().find(|it| it.state != Updating);
+    let last = last.or(course.last()).unwrap();
+    if !story.is_global() || last.offered.range(..JUDGED).next().is_some() {
+        return;
+    }
+    let others = || last.offered.iter();
+    let has_only_failures =
+        others().next().is_some() && others().all(|it| last.failed.contains(it));
+    if has_only_failures && story.update.failure_action() != FailureAction::Continue {
+        let has_acted = ![Updating, Completed].contains(&last.state);
+        assert!(
+            has_acted || !last.removed.is_empty(),
+            "a failure is ignored: {last:?}\nin {story:?}"
+        );
+    }
+    let runs = |node: &usize| {
+        story.works_on(*node) && last.started.contains(node) && last.active.contains(node)
+    };
+    assert!(
+        last.state != Updating || !others().any(runs),
+        "a pass is ignored: {last:?}\nin {story:?}"
+    );
+}
+
+/// Returns the states of the update and the tasks of the judged nodes, up to the verdict, or until the others stand in for those nodes.
 fn judged_part(course: &[Sight]) -> impl Iterator<Item = String> {
-    let remains = |sight: &&Sight| sight.has_judged_node;
+    let remains = |sight: &&Sight| !sight.has_lacked_judge;
     let verdict = course.iter().position(|it| it.state != Updating);
     let sights = course.iter().take(verdict.map_or(usize::MAX, |it| it + 1));
     sights.take_while(remains).map(|sight| {

@@ -2,7 +2,7 @@
 //!
 //! Each story is played twice. If its update completes without any node event, then it never pauses or rolls back with joins, drains, pauses,
 //! outages and returns, and it completes once all nodes are back. In a global service, a node that was absent at the start also lacks the
-//! image for a while.
+//! image for a while, provided that another node stays to judge the release.
 //!
 //! There is one exception, as with Docker. With `start-first`, an event can move old replicas to the nodes that their successors need. The
 //! update then waits for a spare node.
@@ -118,7 +118,13 @@ impl Story {
     fn play(&self, [before, after]: &[Vec<(Event, usize, u32)>; 2]) -> World<'_> {
         let mut world = World::new(self);
         world.meet(before);
-        if self.replicas.is_none() {
+        let stays = |(at, node): (usize, &&str)| {
+            let leaves = |it: &(Event, usize, u32)| it.1 == at && it.0 != Event::Returned;
+            world.nodes.get(node) == Some(&Event::Returned)
+                && self.excluded != Some(node)
+                && !after.iter().any(leaves)
+        };
+        if self.replicas.is_none() && NODES.iter().enumerate().any(stays) {
             let absent = NODES
                 .into_iter()
                 .filter(|node| world.nodes.get(node) != Some(&Event::Returned));

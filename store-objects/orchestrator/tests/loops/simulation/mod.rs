@@ -16,6 +16,7 @@ mod evenness;
 mod global_updates;
 mod harmless;
 mod healthy;
+mod overlaps;
 mod releases;
 mod scarcity;
 mod sizes;

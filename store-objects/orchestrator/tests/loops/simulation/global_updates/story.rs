@@ -75,7 +75,8 @@ pub(super) struct Sight {
     pub(super) state: UpdateState,
     pub(super) is_rolled_back: bool,
     pub(super) waits_for_node: bool,
-    pub(super) has_judged_node: bool,
+    /// Whether, at some time, no judged node was left to judge the release: each was away, had failed, or never had room.
+    pub(super) has_lacked_judge: bool,
     pub(super) tasks: Vec<WantedTask>,
     /// The nodes that take tasks.
     pub(super) active: BTreeSet<usize>,
@@ -94,6 +95,14 @@ pub(super) struct WantedTask {
     desired: TaskState,
 }
 
+impl Sight {
+    pub(super) fn has_run_outside(&self) -> bool {
+        self.started
+            .range(JUDGED..)
+            .any(|it| !self.failed.contains(it))
+    }
+}
+
 impl WantedTask {
     pub(super) fn is_release_on(&self, node: usize) -> bool {
         self.node == Some(node) && self.image == "v2"
@@ -104,7 +113,12 @@ impl Story {
     pub(super) fn new(random: &mut Random) -> Self {
         use Fate::{Crashes, Hangs, LacksImage, LacksRoom, NeverHadRoom, Runs};
         let absences = [Event::Drained, Event::Paused, Event::Down];
-        let (replicas, judged) = (random.one_in(6).then_some(1), 1 + random.below(JUDGED));
+        let replicas = random.one_in(6).then_some(1);
+        let judged = if replicas.is_none() && random.one_in(4) {
+            0
+        } else {
+            1 + random.below(JUDGED)
+        };
         let fates = std::array::from_fn(|node| match node {
             1.. if node < judged && random.one_in(8) => Some(NeverHadRoom),
             _ if node < judged => random.pick(&[Runs, Runs, Runs, Crashes, LacksImage, LacksRoom]),
@@ -145,7 +159,12 @@ impl Story {
             },
             takes_port: random.one_in(if replicas.is_some() { 2 } else { 10 }),
             fates,
-            away: [(); 2].map(|()| random.pick(&absences).filter(|_| !random.one_in(4))),
+            // A service that has never had a task has nothing to update.
+            away: [judged == 0, false].map(|is_needed| {
+                random
+                    .pick(&absences)
+                    .filter(|_| is_needed || !random.one_in(4))
+            }),
             events,
             seed: random.number(),
         }
@@ -160,7 +179,11 @@ impl Story {
     }
 
     pub(super) fn is_healthy(&self) -> bool {
-        self.is_global() && self.may_fail() == 0
+        self.is_global() && self.judged().next().is_some() && self.may_fail() == 0
+    }
+
+    pub(super) fn works_on(&self, node: usize) -> bool {
+        self.fates[node] == Some(Fate::Runs) && !self.takes_port
     }
 
     pub(super) fn has_hanging_node(&self) -> bool {
@@ -198,11 +221,6 @@ impl Story {
             }
         });
         world.cluster.settle();
-        // The tasks of the other nodes then count, too.
-        let may_lose_slots = self
-            .events
-            .iter()
-            .any(|it| matches!(it, (_, ..JUDGED, Event::Removed)));
         let mut course = Vec::new();
         for tick in 0..TICKS_MAX {
             world.cluster.advance(MILLISECOND);
@@ -213,10 +231,10 @@ impl Story {
                 world.apply(node, event);
             }
             world.work();
+            world.note_judges();
             course.push(world.look());
             // A new leader gives a task that lacks a node more time, as documented. So the leader stays while such a task waits.
-            let waits =
-                |it: &WantedTask| it.state == Pending && (it.node < Some(JUDGED) || may_lose_slots);
+            let waits = |it: &WantedTask| it.state == Pending;
             let is_calm = !world.sight.tasks.iter().any(waits);
             world.cluster.crashes =
                 (leaders == Leaders::Changing && is_calm).then(|| Random::new(random.number()));
@@ -343,13 +361,23 @@ impl<'s> World<'s> {
             .obey_except(|task| matches!(fate(task), Some(Fate::LacksImage | Fate::Hangs)));
     }
 
+    fn note_judges(&mut self) {
+        let (story, sight) = (self.story, &mut self.sight);
+        let can_judge = |node: usize| {
+            let has_room = story.fates[node] != Some(Fate::NeverHadRoom);
+            let is_overdue = story.fates[node] == Some(Fate::LacksRoom) || story.takes_port;
+            sight.active.contains(&node) && has_room && !is_overdue && !sight.failed.contains(&node)
+        };
+        let has_judge = story.judged().any(can_judge);
+        sight.has_lacked_judge |= story.is_global() && !has_judge;
+    }
+
     fn look(&mut self) -> Sight {
         let status = self.cluster.update_status("web");
         let sight = &mut self.sight;
         sight.state = status.state();
         sight.is_rolled_back = sight.state >= UpdateState::RollbackStarted;
         sight.waits_for_node = status.message.ends_with(WAITS_FOR_NODE);
-        sight.has_judged_node = self.story.judged().any(|it| !sight.removed.contains(&it));
         let show = |task: &Task| WantedTask {
             node: node_of(task),
             image: image(task),

@@ -248,8 +248,11 @@ impl Operator {
             let is_same = !is_rolled_back && (self.has_requested || before.status == seen.status);
             seen.require(is_same, "only a request begins an update")?;
         } else if is_rolled_back || [Paused, RollbackPaused].contains(&seen.status.state()) {
+            // `global_updates` checks when exactly such a node stands in.
+            let has_failed_outside =
+                self.unjudged.contains(&release(before.spec())) && self.lacks_slot(seen);
             seen.require(
-                self.may_fail(&before),
+                self.may_fail(&before) || has_failed_outside,
                 "a missing node is not the release's fault",
             )?;
             let [left, reached] =
@@ -301,6 +304,12 @@ impl Operator {
             }
         }
         Ok(())
+    }
+
+    /// Whether a global update has no slot, or one that is away.
+    fn lacks_slot(&self, seen: &Seen) -> bool {
+        self.slots.iter().all(|it| *it == JOINER)
+            || self.slots.iter().any(|it| !seen.is_usable(it, seen.spec()))
     }
 
     /// Whether something is wrong with a release: its tasks fail, or it has new constraints.

@@ -9,13 +9,13 @@ use std::path::Path;
 
 #[cfg(unix)]
 pub use crate::disk::{
-    backup_files::{save_as, save_in},
-    backup_rotation::{BEGIN_BYTES, PositionOf},
+    backup_files::{save_as, save_in, save_over_sealed},
+    backup_rotation::{BEGIN_BYTES, PositionOf, is_sealed},
     durable::{create_file, replace_file},
 };
 use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
 use crate::encryption::key::Key;
-use crate::{FirstState, RestoreError, Stamp, StartError, erased};
+use crate::{Epoch, FirstState, RestoreError, Stamp, StartError, Version, erased, saved_header};
 
 const STAMP: Stamp = Stamp::new(*b"STATEBAK", 1);
 const PURPOSE: &str = "backup";
@@ -91,23 +91,21 @@ pub fn read<T>(
     })
 }
 
-/// Gives the beginning of the state in a backup to `load`. `begin` may be the backup's first `BEGIN_BYTES`.
-///
-/// # Errors
-/// If `load` fails, the key is missing or wrong, or the beginning is damaged.
-pub fn peek<T>(
-    mut begin: &[u8],
-    key: Option<&Key>,
-    load: impl FnOnce(&mut dyn Read) -> Result<T, RestoreError>,
-) -> Result<T, RestoreError> {
-    if !begin.starts_with(&STAMP.magic) {
-        return load(&mut begin);
-    }
-    let source = Source {
-        from: &mut begin,
-        offset: 0,
+/// Returns the position of the backup that begins with these bytes, which may be its first `BEGIN_BYTES`. Returns `None` if it is damaged,
+/// has another key, or is too new.
+#[must_use]
+pub fn position(mut begin: &[u8], key: Option<&Key>) -> Option<(Epoch, Version)> {
+    let read = |from: &mut dyn Read| saved_header::read(|bytes| Ok(from.read_exact(bytes)?));
+    let header = if begin.starts_with(&STAMP.magic) {
+        let source = Source {
+            from: &mut begin,
+            offset: 0,
+        };
+        read(&mut Unsealing::begin(source, key).ok()?)
+    } else {
+        read(&mut begin)
     };
-    load(&mut Unsealing::begin(source, key)?)
+    header.ok().map(|at| (at.epoch, at.version))
 }
 
 /// Says what a file with this beginning is, and what to do with it, if users take such files for backups.

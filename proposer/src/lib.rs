@@ -100,6 +100,9 @@ mod journal;
 mod raft_log;
 
 #[doc(hidden)]
+pub mod saved_header;
+
+#[doc(hidden)]
 pub mod backup;
 
 /// The log of a cluster member, for `proposer-raft`.

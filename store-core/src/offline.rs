@@ -21,7 +21,6 @@ use crate::engine::Table;
 use crate::object::key::KeyBuf;
 use crate::object::query::Query;
 use crate::object::{self, Object, fnv, purpose, with_buffer};
-pub use crate::saved::backup_position;
 pub use crate::saved::inspection::{DroppedFields, FindDropped, Inspection, Recode};
 use crate::saved::unchecked::Unchecked;
 use crate::schema::changes::Changes;

@@ -8,7 +8,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use crate::disk::backup_rotation::{PositionOf, read_begin, rotate};
+use crate::disk::backup_rotation::{PositionOf, Sealed, read_begin, rotate};
 use crate::disk::durable::{create_dir, is_part, write_and_name, write_and_place};
 use crate::disk::files::remove_if_found;
 use crate::{Epoch, Version};
@@ -29,15 +29,36 @@ pub fn save_as<T>(
     position_of: PositionOf<'_>,
     write: impl FnOnce(&mut dyn Write) -> io::Result<(Epoch, Version, T)>,
 ) -> io::Result<(Option<PathBuf>, T)> {
+    save(path, position_of, Sealed::Refuse, write)
+}
+
+/// Like [`save_as`], for a caller that seals its backups with `age`. A former file of that kind takes the place of `PATH.previous`.
+///
+/// # Errors
+/// Like [`save_as`].
+pub fn save_over_sealed<T>(
+    path: &Path,
+    position_of: PositionOf<'_>,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<(Epoch, Version, T)>,
+) -> io::Result<(Option<PathBuf>, T)> {
+    save(path, position_of, Sealed::KeepLast, write)
+}
+
+fn save<T>(
+    path: &Path,
+    position_of: PositionOf<'_>,
+    sealed: Sealed,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<(Epoch, Version, T)>,
+) -> io::Result<(Option<PathBuf>, T)> {
     // A wrong path fails before the work.
-    read_begin(path)?;
+    read_begin(path, sealed)?;
     remove_abandoned(&path.with_file_name("."));
     let mut kept = None;
     let (_, (_, _, written)) = write_and_place(
         path,
         |out| Ok((path.to_owned(), write(out)?)),
         |part, path, (epoch, version, _)| {
-            kept = rotate(part, path, (*epoch, *version), position_of)?;
+            kept = rotate(part, path, (*epoch, *version), position_of, sealed)?;
             Ok(())
         },
     )?;

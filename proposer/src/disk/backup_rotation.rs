@@ -1,7 +1,8 @@
 //! Decides what becomes of the file that has the path of a new backup, and carries that out.
 //!
 //! A file is given up only if it is known to have nothing that the new backup lacks. Any other backup gets a second name first, which is
-//! durable before the file loses its path. No such name is ever replaced or removed.
+//! durable before the file loses its path. No such name is ever replaced or removed, except that of a file which `age` has
+//! sealed: it cannot be compared, so each run would otherwise add a file.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -9,24 +10,41 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::disk::durable::link_new;
-use crate::disk::files::if_found;
-use crate::disk::flush::flush_dir;
+use crate::disk::files::{if_found, remove_if_found};
+use crate::disk::flush::{flush_dir, unless_refused};
 use crate::disk::state_dir::await_lock;
 use crate::{Epoch, Version};
 
 /// The first bytes of a plain backup, and those of an encrypted one.
 const MAGICS: [&[u8]; 2] = [b"STATEHSE", b"STATEBAK"];
+/// The suffix of the last sealed file.
+const PREVIOUS: &str = "previous";
 /// This many bytes of a backup contain its position. An encrypted backup has it in a first part of 256 KiB.
 pub const BEGIN_BYTES: u64 = 1 << 19;
 
 /// Returns the position of the backup that begins with these bytes. Returns `None` if it is damaged, has another key, or is too new.
 pub type PositionOf<'a> = &'a dyn Fn(&[u8]) -> Option<(Epoch, Version)>;
 
+/// What becomes of a former file that `age` has sealed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sealed {
+    /// The caller writes no such backups, so the file is something else.
+    Refuse,
+    /// It takes the place of `PATH.previous`.
+    KeepLast,
+}
+
+/// Whether `age` has sealed the file that begins with these bytes.
+#[must_use]
+pub fn is_sealed(begin: &[u8]) -> bool {
+    begin.starts_with(b"age-encryption.org/") || begin.starts_with(b"-----BEGIN AGE ")
+}
+
 /// Returns the first bytes of the backup at `path`. Returns `None` if there is no file, or an empty one, as `mktemp` leaves it.
 ///
 /// # Errors
 /// If `path` is anything else, or cannot be read.
-pub(super) fn read_begin(path: &Path) -> io::Result<Option<Vec<u8>>> {
+pub(super) fn read_begin(path: &Path, sealed: Sealed) -> io::Result<Option<Vec<u8>>> {
     let invalid = |what| Err(io::Error::new(io::ErrorKind::InvalidInput, what));
     match if_found(path.symlink_metadata())? {
         None => return Ok(None),
@@ -42,7 +60,9 @@ pub(super) fn read_begin(path: &Path) -> io::Result<Option<Vec<u8>>> {
     }
     if begin.is_empty() {
         Ok(None)
-    } else if MAGICS.iter().any(|magic| begin.starts_with(magic)) {
+    } else if MAGICS.iter().any(|magic| begin.starts_with(magic))
+        || (sealed == Sealed::KeepLast && is_sealed(&begin))
+    {
         Ok(Some(begin))
     } else {
         Err(refusal(
@@ -60,20 +80,27 @@ pub(super) fn rotate(
     path: &Path,
     new: (Epoch, Version),
     position_of: PositionOf<'_>,
+    sealed: Sealed,
 ) -> io::Result<Option<PathBuf>> {
-    // Overlapping runs take turns, so that no file arrives between the comparison and the rename. A file system without locks, or a
-    // script that holds this lock itself, must not prevent the backup.
+    // Overlapping runs take turns, so that no file arrives between the comparison and the rename. A file system without locks, a
+    // write-only directory, or a script that holds this lock itself, must not prevent the backup.
     let dir = path.with_file_name(".");
-    let turn = File::open(&dir)?;
-    let _ = await_lock(&dir, &turn, File::try_lock);
+    let turn = File::open(&dir);
+    if let Ok(turn) = &turn {
+        let _ = await_lock(&dir, turn, File::try_lock);
+    }
 
-    let suffix = match read_begin(path)? {
+    let suffix = match read_begin(path, sealed)? {
+        Some(begin) if is_sealed(&begin) => {
+            remove_if_found(&path.with_added_extension(PREVIOUS))?;
+            Some(PREVIOUS.to_owned())
+        }
         Some(begin) => suffix_to_keep(position_of(&begin), new)?,
         None => None,
     };
     let kept = suffix.map(|suffix| keep(path, &suffix)).transpose()?;
     if kept.is_some() {
-        flush_dir(&dir)?;
+        flush_dir(&dir).or_else(unless_refused)?;
     }
     fs::rename(part, path)?;
     Ok(kept)

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::remove_if_found;
-use crate::disk::flush::{flush_dir, flush_file, is_refusal};
+use crate::disk::flush::{flush_dir, flush_file, is_refusal, unless_refused};
 use crate::disk::vault::PART;
 
 /// Creates a directory and its parents if they are missing. Makes the whole path durable, because another program or a killed process may
@@ -168,7 +168,7 @@ fn replace<T>(
         place(part, &path, &written)?;
         // After a link, the flush also makes the removal of the temporary name durable.
         let _ = fs::remove_file(part);
-        flush_dir(&path.with_file_name("."))?;
+        flush_dir(&path.with_file_name(".")).or_else(unless_refused)?;
         Ok((path, written))
     });
     if written.is_err() {

@@ -97,6 +97,15 @@ pub fn is_refusal(error: &io::Error) -> bool {
     .contains(&error.kind())
 }
 
+/// Ignores such an error. Users keep backups and exports in write-only directories, and on network file systems.
+pub(crate) fn unless_refused(error: io::Error) -> io::Result<()> {
+    if is_refusal(&error) {
+        Ok(())
+    } else {
+        Err(error)
+    }
+}
+
 #[cfg_attr(feature = "testing", track_caller)]
 fn flush(file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
     #[cfg(test)]

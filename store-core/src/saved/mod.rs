@@ -1,14 +1,12 @@
 //! Saved states: a whole snapshot, encoded as bytes.
 //!
-//! A saved state consists of a header (a [`Stamp`], the position, a checksum), frames of about a megabyte, each with its length
+//! A saved state consists of a [header](saved_header), frames of about a megabyte, each with its length
 //! and checksum, and an empty frame followed by the number of objects. The frames contain the records of the schema, one after
 //! the other. With the orchestration schema, they form one `StoreSnapshot` message.
 //!
 //! While a table has only objects that were converted from an earlier format, the frames contain their
 //! [originals](crate::schema::originals), with a mark. A second section of the same form then follows, with the converted objects in the
 //! same order. Release 0.2.2 stops before it.
-//!
-//! Release 0.1.0 wrote format 1. Its header has only the magic bytes and the format in place of the stamp.
 
 pub(crate) mod check;
 pub(crate) mod digest;
@@ -22,9 +20,7 @@ use std::io::{self, BufRead as _, Read, Write};
 use std::{iter, thread};
 
 use proposer::ahead::Ahead;
-use proposer::{
-    DecodeError, Epoch, Incarnation, Key, LogPosition, RestoreError, Stamp, Term, Version,
-};
+use proposer::{DecodeError, LogPosition, RestoreError, Version, saved_header};
 
 use crate::object::error::RuleError;
 use crate::saved::loaded::{BadRecord, Keep, Loaded, decode_frame};
@@ -37,11 +33,6 @@ use crate::schema::{AnyObject as _, Schema, kind_of, read_back};
 use crate::view::read::Read as _;
 use crate::view::snapshot::Snapshot;
 
-const MAGIC: [u8; 8] = *b"STATEHSE";
-const FORMAT: u32 = 2;
-const HEADER: usize = Stamp::SIZE + 4 * 8 + 4;
-/// Size of the header in format 1.
-const HEADER_1: usize = 8 + 4 + 4 * 8 + 4;
 /// Size of the header of a frame: length and checksum.
 const FRAME_HEADER: usize = 4 + 4;
 /// Size of the end after the last frame: number of objects and checksum.
@@ -64,7 +55,7 @@ pub(crate) fn save<S: Schema>(
     tell: Tell<'_>,
 ) -> io::Result<LogPosition> {
     let position = snapshot.log_position();
-    write_header(position, out)?;
+    saved_header::write(position, out)?;
 
     let records = unchecked.records_of(position.version);
     let originals = originals_to_save(snapshot.tables().0);
@@ -72,7 +63,7 @@ pub(crate) fn save<S: Schema>(
         |object: &S::Any| originals.get(object.ordinal(), || (kind_of::<S>(object).key)(object));
     let mut progress = Progress {
         objects: 0,
-        bytes: HEADER as u64,
+        bytes: saved_header::SIZE as u64,
         objects_total: Some(snapshot.objects()),
     };
     let mut report = |objects: u64, bytes: usize| {
@@ -105,23 +96,6 @@ pub(crate) fn save<S: Schema>(
     }
     unchecked.pass(position.version);
     Ok(position)
-}
-
-fn write_header(position: LogPosition, out: &mut dyn Write) -> io::Result<()> {
-    let mut header = Vec::with_capacity(HEADER);
-    header.extend_from_slice(&Stamp::new(MAGIC, FORMAT).encode());
-    let LogPosition {
-        epoch,
-        version,
-        term,
-        incarnation,
-        ..
-    } = position;
-    for number in [epoch.get(), version.get(), term.get(), incarnation.get()] {
-        header.extend_from_slice(&number.to_le_bytes());
-    }
-    header.extend_from_slice(&crc32fast::hash(&header).to_le_bytes());
-    out.write_all(&header)
 }
 
 /// Returns the originals of each table in which all objects have one.
@@ -271,15 +245,6 @@ pub(crate) fn load<S: Schema>(
     Ok((position, tables))
 }
 
-/// Returns the position of the backup that begins with these bytes. Returns `None` if it is damaged, has another key, or is too new.
-#[must_use]
-pub fn backup_position(begin: &[u8], key: Option<&Key>) -> Option<(Epoch, Version)> {
-    let header = proposer::backup::peek(begin, key, |from| {
-        read_header(&mut CountingReader { from, offset: 0 })
-    });
-    header.ok().map(|at| (at.epoch, at.version))
-}
-
 /// Verifies the checksums of a saved state, and decodes nothing.
 ///
 /// # Errors
@@ -386,39 +351,7 @@ fn read_frame(from: &mut CountingReader<'_>) -> Result<Option<Vec<u8>>, RestoreE
 }
 
 fn read_header(from: &mut CountingReader<'_>) -> Result<LogPosition, RestoreError> {
-    let mut header = [0; HEADER];
-    let (begin, rest) = header.split_at_mut(HEADER_1);
-    from.fill(begin)?;
-    if begin[..8] != MAGIC {
-        return Err(damaged(0, "it does not begin like a saved state"));
-    }
-    let wrong = || damaged(0, "the checksum of the header is wrong");
-    let (header, numbers) = if begin[8..12] == 1_u32.to_le_bytes() {
-        (&*begin, 12)
-    } else {
-        from.fill(rest)?;
-        let stamp = header.first_chunk().and_then(Stamp::decode);
-        stamp.ok_or_else(wrong)?.check(FORMAT)?;
-        (&header[..], Stamp::SIZE)
-    };
-    let (fields, checksum) = header.split_at(header.len() - 4);
-    if crc32fast::hash(fields).to_le_bytes() != checksum {
-        return Err(wrong());
-    }
-    let (numbers, _) = fields[numbers..].as_chunks();
-    let numbers: Vec<u64> = numbers.iter().copied().map(u64::from_le_bytes).collect();
-    let [epoch, version, term, incarnation] = numbers[..] else {
-        unreachable!("the header has four numbers")
-    };
-    if numbers.iter().any(|number| *number > u64::MAX / 2) {
-        return Err(damaged(0, "a number in the header is impossibly large"));
-    }
-    Ok(LogPosition {
-        epoch: Epoch::new(epoch),
-        version: Version::new(version),
-        term: Term::new(term),
-        incarnation: Incarnation::new(incarnation),
-    })
+    saved_header::read(|bytes| from.fill(bytes))
 }
 
 /// Returns the error for a saved state above whose version no other can leap.

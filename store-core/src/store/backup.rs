@@ -94,7 +94,7 @@ impl<S: Schema> Backup<S> {
         let path = path.as_ref().to_owned();
         self.begin(move |state, keys| {
             let position_of = |begin: &[u8]| {
-                let with = |key| crate::saved::backup_position(begin, key);
+                let with = |key| backup::position(begin, key);
                 with(keys.for_writing()).or_else(|| with(keys.of_log.as_ref()))
             };
             let saved = backup::save_as(&path, &position_of, |out| {

@@ -3,10 +3,13 @@
 use std::io::Read;
 use std::sync::{Arc, PoisonError};
 
-use proposer::{AbortReason, Key, LogPosition, Payload as _, Proposer, RestoreError, Version};
+use proposer::{
+    AbortReason, Epoch, Key, LogPosition, Payload as _, Proposer, RestoreError, Version,
+};
 
 use crate::commit::options::greatest_number;
 use crate::commit::quota::Intake;
+use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::saved::check::{as_logged, read_backup};
 use crate::saved::inspection::{DroppedFields, Inspection};
@@ -21,6 +24,8 @@ use crate::store::restore_error::RestoreStateError;
 use crate::view::read::Read as _;
 use crate::view::snapshot::{Root, Snapshot};
 use crate::wait::sync::{Mutex, lock};
+
+type Amend<'a, S> = &'a dyn Fn(&WriteTx<'_, S>, &mut WriteTx<'_, S>) -> Result<(), String>;
 
 /// # Restoring
 impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
@@ -98,6 +103,63 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         is_confirmed.then(|| self.restore_saved(&saved)).transpose()
     }
 
+    /// For `stated`: like [`Store::restore`], but `amend` first edits the saved state in its second argument. The first has the state that
+    /// the restore replaces, and no other write comes in between. Watchers see only the result.
+    #[doc(hidden)]
+    pub fn restore_amended(
+        &self,
+        mut from: impl Read,
+        amend: Amend<'_, S>,
+    ) -> Result<Version, RestoreStateError> {
+        let saved = self.read_saved(&mut from, None, &|_, _| {}, &mut |_| {})?;
+        let is_own = self.has_passed(saved.position);
+        self.replace(&saved.tables, saved.position, is_own, Some(amend))
+    }
+
+    /// Returns the state that [`Store::restore_amended`] would make of `saved` in place of `present`. Changes nothing.
+    #[doc(hidden)]
+    pub fn preview_amended(
+        &self,
+        present: &Snapshot<S>,
+        saved: &Snapshot<S>,
+        amend: Amend<'_, S>,
+    ) -> Result<Snapshot<S>, RestoreStateError> {
+        let position = present.log_position();
+        let present = self.draft(
+            present.tables_so_far(),
+            position.version.next(),
+            position.epoch,
+        );
+        let tables = self.amended(&present, saved.tables_so_far(), amend)?;
+        Ok(Snapshot::new(Arc::new(Root { position, tables })))
+    }
+
+    fn amended(
+        &self,
+        present: &WriteTx<'_, S>,
+        saved: &Tables<S>,
+        amend: Amend<'_, S>,
+    ) -> Result<Tables<S>, RestoreError> {
+        let mut draft = self.draft(saved, present.version(), present.epoch());
+        amend(present, &mut draft).map_err(RestoreError::Object)?;
+        Ok(draft.into_parts().0)
+    }
+
+    /// Returns a transaction that is never committed, so it has neither the log's limit nor the quota.
+    fn draft(&self, tables: &Tables<S>, version: Version, epoch: Epoch) -> WriteTx<'_, S> {
+        let shared = self.shared();
+        let (limits, integrity) = (shared.options.limits(None), shared.integrity.as_ref());
+        WriteTx::new(
+            tables.clone(),
+            version,
+            epoch,
+            self.now(),
+            limits,
+            integrity,
+            None,
+        )
+    }
+
     fn restore_backup(
         &self,
         from: &mut dyn Read,
@@ -136,7 +198,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
 
     fn restore_saved(&self, saved: &Root<S>) -> Result<Version, RestoreStateError> {
         let is_own = self.has_passed(saved.position);
-        self.replace(&saved.tables, saved.position, is_own)
+        self.replace(&saved.tables, saved.position, is_own, None)
     }
 
     /// Replaces the whole state with objects from elsewhere, for example from another kind of store, like [`Store::restore`].
@@ -160,7 +222,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             version,
             ..LogPosition::default()
         };
-        self.replace(&tables, origin, false)
+        self.replace(&tables, origin, false, None)
     }
 
     /// Commits other tables in a new epoch. `is_own` says that their position is in this store's history.
@@ -169,6 +231,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         tables: &Tables<S>,
         saved: LogPosition,
         is_own: bool,
+        amend: Option<Amend<'_, S>>,
     ) -> Result<Version, RestoreStateError> {
         self.check_process().map_err(TransactionError::Aborted)?;
         self.check_size(tables).map_err(TransactionError::Aborted)?;
@@ -180,7 +243,10 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
         if !is_own && !open.leap(greatest_number(saved)) {
             return Err(too_large(saved.version).into());
         }
-        let replaced = open.tx.replace_all(tables);
+        let amended = amend.map(|amend| self.amended(&open.tx, tables, amend));
+        let replaced = open
+            .tx
+            .replace_all(amended.transpose()?.as_ref().unwrap_or(tables));
         let pending = match replaced {
             // The versions must leap even if no object differs.
             Ok(()) if !is_own => open.propose().returning(replaced),

@@ -6,9 +6,8 @@ use std::io::{self, Read as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 
-use proposer::backup::BEGIN_BYTES;
+use proposer::backup::{self, BEGIN_BYTES};
 use proposer::{Epoch, Key, Version};
-use store_core::offline::backup_position;
 
 use crate::Result;
 use crate::admin::client;
@@ -16,7 +15,7 @@ use crate::admin::message::{self, Answer, Request};
 
 /// Returns the position of the backup that begins with these bytes. Returns `None` if the service at `socket` does not tell it either.
 pub(super) fn position(socket: &Path, begin: &[u8]) -> Option<(Epoch, Version)> {
-    backup_position(begin, None).or_else(|| ask(socket, begin))
+    backup::position(begin, None).or_else(|| ask(socket, begin))
 }
 
 fn ask(socket: &Path, mut begin: &[u8]) -> Option<(Epoch, Version)> {
@@ -37,7 +36,7 @@ pub(super) fn answer(key: Option<&Key>, stream: &UnixStream) -> Result<Answer> {
     message::send(stream, &Answer::Ready)?;
     let mut begin = Vec::new();
     io::copy(&mut stream.take(BEGIN_BYTES), &mut begin)?;
-    let (epoch, version) = backup_position(&begin, key).ok_or("the service cannot read it")?;
+    let (epoch, version) = backup::position(&begin, key).ok_or("the service cannot read it")?;
     Ok(Answer::Position {
         epoch: epoch.get(),
         version: version.get(),

@@ -57,6 +57,9 @@ mod address_range;
 
 pub mod defaults;
 
+#[doc(hidden)]
+pub mod image;
+
 pub mod limits;
 
 #[doc(hidden)]

@@ -10,3 +10,6 @@ pub const OBJECT_BYTES_MAX: usize = TRANSACTION_BYTES_MAX / 32 * 30;
 
 /// Maximum number of tasks of a replicated service or job. Each takes about a kilobyte in memory and in the log.
 pub const TASKS_PER_SERVICE_MAX: u64 = 100_000;
+
+/// Minimum length of a prefix that stands for an ID. A short name such as `db` could otherwise mean an object whose random ID begins so.
+pub const ID_PREFIX_CHARS_MIN: usize = 6;

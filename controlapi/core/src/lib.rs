@@ -46,6 +46,8 @@ mod orphans;
 
 mod revocations;
 
+mod access;
+
 mod removal;
 
 mod handlers;
@@ -53,6 +55,7 @@ mod handlers;
 /// What the crates of `stated` share with the handlers. It is internal, and promises nothing.
 #[doc(hidden)]
 pub mod plumbing {
+    pub use crate::access::keep_access;
     #[cfg(feature = "authority")]
     pub use crate::authority::uses_root_of;
     pub use crate::cluster::{MANAGERS, UNSEEN, cluster_object, new_key};

@@ -12,6 +12,7 @@
 //! nothing waits while one of its managers could lead, the certificates of managers and operators never wait, and the leader lists the
 //! records every minute and before it stops.
 
+use std::mem::replace;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -88,6 +89,24 @@ pub(crate) fn revoke(
         tx.update(cluster)?;
     } else if !is_revoked(tx, &node.id) {
         record(tx, &node.id, expiry)?;
+    }
+    Ok(())
+}
+
+/// Adds the present revocations to a saved state. The caller must store that state's cluster in the same transaction.
+pub(crate) fn merge(
+    present: &impl Read<Schema = Orchestration>,
+    saved: &mut WriteTx<'_, Orchestration>,
+    cluster: &mut Cluster,
+) -> Result<(), Refusal> {
+    // Both lists together could be too long.
+    let listed = &cluster_object(present)?.blacklisted_certificates;
+    let earlier = replace(&mut cluster.blacklisted_certificates, listed.clone());
+    let waiting = present.find(records()).map(|record| entry(record));
+    for (node, entry) in waiting.chain(earlier) {
+        if !listed.contains_key(&node) {
+            record(saved, &node, entry.expiry)?;
+        }
     }
     Ok(())
 }

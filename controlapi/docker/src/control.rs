@@ -57,7 +57,7 @@ methods! {
     Control/UpdateConfig(UpdateConfigRequest) ();
     Control/UpdateNode(UpdateNodeRequest) ();
     Control/UpdateSecret(UpdateSecretRequest) ();
-    Control/UpdateService(UpdateServiceRequest) ();
+    Control/UpdateService(UpdateServiceRequest) wire::UpdateServiceResponse;
     Logs/SubscribeLogs(SubscribeLogsRequest) wire::SubscribeLogsMessage;
     Watch/Watch(WatchRequest) wire::WatchMessage;
 }

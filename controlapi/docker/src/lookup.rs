@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use store_objects::Annotated;
+use store_objects::limits::ID_PREFIX_CHARS_MIN;
 use store_objects::wire::{self, Cluster, ListClustersRequest};
 
 use crate::control::Control;
@@ -61,7 +62,7 @@ pub(crate) async fn find<O: Listed>(control: &Control, text: &str) -> Result<O> 
     only(candidates(control, text).await?, O::KIND, text)
 }
 
-/// Returns the objects that match a text equally well.
+/// Returns the objects that match a text equally well. Fails as "not found" if it matches only as a prefix that is too short.
 pub(crate) async fn candidates<O: Listed>(control: &Control, text: &str) -> Result<Vec<O>> {
     if text.is_empty() {
         return Ok(Vec::new());
@@ -85,7 +86,16 @@ pub(crate) async fn candidates<O: Listed>(control: &Control, text: &str) -> Resu
         },
     )
     .await?;
-    Ok(if by_name.is_empty() { by_id } else { by_name })
+    if !by_name.is_empty() {
+        return Ok(by_name);
+    }
+    if text.len() < ID_PREFIX_CHARS_MIN && !by_id.is_empty() {
+        return Err(Error::not_found(format!(
+            "{} {text} not found; a prefix of an ID needs at least {ID_PREFIX_CHARS_MIN} characters",
+            O::KIND
+        )));
+    }
+    Ok(by_id)
 }
 
 /// Returns the candidate if there is exactly one.

@@ -12,9 +12,9 @@ const HEADER: &str = "statehouse-read";
 #[non_exhaustive]
 pub enum Freshness {
     /// Every write that this manager has acknowledged.
-    #[default]
     Acknowledged,
     /// Every write that any manager had acknowledged before the request. That needs a leader.
+    #[default]
     Latest,
     /// Whatever this manager has, however old it is.
     Local,

@@ -4,7 +4,7 @@
 use store_objects::wire::port_config::{Protocol, PublishMode};
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
-    ListNetworksRequest, ListNodesRequest, Node, NodeRole, PortConfig, ServiceSpec,
+    ListNetworksRequest, ListNodesRequest, Node, NodeRole, PortConfig, Service, ServiceSpec,
 };
 use store_objects::{placement, references};
 use tonic::transport::Channel;
@@ -73,6 +73,21 @@ pub async fn of_service(control: &mut ControlClient<Channel>, spec: &ServiceSpec
         }));
     }
     warnings
+}
+
+/// Returns a warning if the server has dropped the registry credentials of a spec that a client has sent.
+#[must_use]
+pub fn of_credentials(sent: &ServiceSpec, stored: &Service) -> Option<&'static str> {
+    let has_credentials = |spec: &ServiceSpec| match spec.task.as_ref()?.runtime.as_ref()? {
+        Runtime::Container(container) => {
+            Some(!container.pull_options.as_ref()?.registry_auth.is_empty())
+        }
+        _ => None,
+    };
+    let [had, has] = [sent, stored.spec.as_ref()?].map(|spec| has_credentials(spec) == Some(true));
+    (had && !has).then_some(
+        "the image has another registry, so the service has lost its credentials; if the image is private, log in and update with --with-registry-auth",
+    )
 }
 
 /// Returns what the swarm itself uses a published port for.

@@ -3,13 +3,12 @@
 //! The grammar is that of `distribution/reference` for names as users write them. References are only validated, neither
 //! completed nor resolved.
 
+use store_objects::image::{DEFAULT_REGISTRY, split_registry};
+
 /// Maximum length of the complete name, including the registry and `library/`, which short names leave out.
 const NAME_BYTES_MAX: usize = 255;
 
 const TAG_BYTES_MAX: usize = 128;
-
-/// Registry of names without one.
-const DOCKER: &str = "docker.io";
 
 /// Digest algorithms, with the number of hexadecimal digits.
 const DIGESTS: [(&str, usize); 3] = [("sha256", 64), ("sha384", 96), ("sha512", 128)];
@@ -19,7 +18,7 @@ pub(crate) fn check(image: &str) -> Result<(), &'static str> {
     if image.len() == 64 && image.bytes().all(is_lower_hex) {
         return Err("64 hexadecimal digits are an image id, not a name");
     }
-    let (domain, remainder) = split_domain(image);
+    let (domain, remainder) = split_registry(image);
     // Something that is not a host name may still be the first part of a path: `my_registry.local/app`.
     if !is_domain(domain) && !is_component(domain) {
         return Err("the registry before the first `/` is not a host name with an optional port");
@@ -31,7 +30,7 @@ pub(crate) fn check(image: &str) -> Result<(), &'static str> {
         None => (rest, None),
     };
     is_path(path)?;
-    let library = if domain == DOCKER && !path.contains('/') {
+    let library = if domain == DEFAULT_REGISTRY && !path.contains('/') {
         "library/".len()
     } else {
         0
@@ -50,21 +49,6 @@ pub(crate) fn check(image: &str) -> Result<(), &'static str> {
         );
     }
     Ok(())
-}
-
-/// Splits off the registry if the first component looks like one. Otherwise the registry is Docker's.
-fn split_domain(image: &str) -> (&str, &str) {
-    match image.split_once('/') {
-        Some(("index.docker.io", remainder)) => (DOCKER, remainder),
-        Some((first, remainder))
-            if first.contains(['.', ':'])
-                || first == "localhost"
-                || first.contains(char::is_uppercase) =>
-        {
-            (first, remainder)
-        }
-        _ => (DOCKER, image),
-    }
 }
 
 fn is_domain(domain: &str) -> bool {

@@ -48,6 +48,7 @@ pub mod request;
 
 pub use address::{is_address, name_servers};
 pub use cluster::cluster_spec;
+pub use constraint::added_constraints;
 pub use endpoint::ports_free;
 pub use invalid::{Code, Invalid};
 pub use network::{PREDEFINED_LABEL, network_spec, subnets_free};

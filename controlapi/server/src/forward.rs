@@ -69,9 +69,7 @@ const QUERIES: [&str; 2] = [
 const UNLOCK_KEY: &str = "/docker.swarmkit.v1.CA/GetUnlockKey";
 
 /// The reads that a member always answers itself, once its copy is fresh enough. So a change of the leader does not end them.
-const STREAMS: [&str; 2] = ["/docker.swarmkit.v1.Watch/", SAVE];
-/// It needs no leader, so that the state can be saved when most members are lost.
-const SAVE: &str = "/statehouse.v1.Store/Save";
+const STREAMS: [&str; 2] = ["/docker.swarmkit.v1.Watch/", "/statehouse.v1.Store/Save"];
 
 /// The methods that a member answers from any state that it has.
 const OF_ANY_STATE: [&str; 2] = [

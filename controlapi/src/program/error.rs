@@ -78,7 +78,7 @@ pub enum RunError {
     #[error(
         "a manager at {caller} calls {address} as a member of its cluster, but {} has no state of a manager; no cluster was bootstrapped. \
          First check --state-dir, and that its volume is mounted. \
-         If this manager has lost its disk, add --join with another manager's address and --token with the token of \
+         If this manager has lost its disk, add --join with another manager's address, and set STATED_TOKEN to the token of \
          `statectl cluster join-token manager`, then demote and remove the old node. To bootstrap a new cluster anyway, which has none of \
          the old one's data, stop the old managers, or start this server once with --listen-remote 127.0.0.1:0",
         path.display()
@@ -93,7 +93,7 @@ pub enum RunError {
     },
     /// The server has a certificate, but was interrupted before it was a member.
     #[error(
-        "the server with the state directory {} has not joined its cluster yet; repeat --join and --token",
+        "the server with the state directory {} has not joined its cluster yet; repeat --join, with the token in STATED_TOKEN",
         path.display()
     )]
     NotJoined {

@@ -248,7 +248,7 @@ fn look_for_others(cluster: &Cluster, address: &str, token: Option<&str>) {
     let roots = &member.tls.current().credentials.roots;
     if token.is_some_and(|token| is_token_of(token, roots) != Some(true)) {
         tracing::warn!(
-            "--token is not of this manager's cluster, and the manager stays there; to join another cluster, use an empty --state-dir"
+            "the join token is not of this manager's cluster, and the manager stays there; to join another cluster, use an empty --state-dir"
         );
     }
     // We do not know which manager is at this address, so try it for each. TLS accepts only the right one.

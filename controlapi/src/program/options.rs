@@ -91,18 +91,15 @@ pub struct Options {
 
     /// Join the managers of a cluster: the address of one of them. The state then survives the loss of any minority
     ///
-    /// Needs an empty state directory and `--token`. The same command line restarts the server: a member only looks for the others at this
-    /// address, too. So if all managers have new addresses, restart all but one with `--join` and the new address of that one.
+    /// Needs an empty state directory, and the token that `statectl cluster join-token manager` prints: set the variable `STATED_TOKEN`, or
+    /// `token` in the configuration file.
+    ///
+    /// The same command line restarts the server, even without the token: a member only looks for the others at this address, too. So if all managers have new addresses, restart all but one with `--join` and the new address of that one.
     #[arg(long, env = "STATED_JOIN", value_name = "HOST:PORT")]
     pub join: Option<String>,
 
-    /// Token for managers, which `statectl cluster join-token manager` prints
-    #[arg(
-        long,
-        env = "STATED_TOKEN",
-        value_name = "TOKEN",
-        hide_env_values = true
-    )]
+    /// Token for managers. It has an option only for the variable and the configuration file, because other users can see a flag.
+    #[arg(long, env = "STATED_TOKEN", hide = true)]
     pub token: Option<String>,
 
     /// What to log to stderr: a level (error, warn, info, debug, trace), or a comma-separated list of target=level
@@ -122,6 +119,10 @@ pub struct Options {
     #[command(flatten)]
     pub limits: Limits,
 }
+
+const TOKEN_AS_FLAG: &str = "every user of this machine can read a flag, so the server takes no --token; set the variable STATED_TOKEN, \
+    or `token` in the configuration file. A manager that has joined needs no token. If a server has run with this flag, replace the token \
+    with `statectl cluster rotate-token manager`";
 
 const AFTER_HELP: &str = "\
 Signals: on SIGTERM or SIGINT, the server finishes running requests and exits; on a second signal, it exits at once.
@@ -169,19 +170,25 @@ impl Options {
             (
                 "--join",
                 self.join.is_some(),
-                "--token",
+                "the managers' token in STATED_TOKEN, or as `token` in the configuration file",
                 self.token.is_some() || is_manager,
             ),
             // The token is of a cluster that exists, and this server would found another one.
             (
-                "--token",
+                "token",
                 self.listen_remote.is_some() && self.token.as_deref().is_some_and(is_token),
                 "--join",
                 self.join.is_some() || is_manager,
             ),
         ] {
             if is_given && !is_there {
-                let text = format!("{option} needs {needed}{}", places.of(&[&option[2..]]));
+                let place = places.of(&[option.trim_start_matches('-')]);
+                let subject = if option == "token" {
+                    "a join token"
+                } else {
+                    option
+                };
+                let text = format!("{subject} needs {needed}{place}");
                 return Err(Self::command().error(ErrorKind::MissingRequiredArgument, text));
             }
         }
@@ -248,6 +255,9 @@ pub(super) fn parse<T: Parser>(
     };
     let matches = command.try_get_matches_from(line);
     let matches = matches.map_err(|error| places.blame(error))?;
+    if matches.value_source("token") == Some(ValueSource::CommandLine) {
+        return Err(T::command().error(ErrorKind::ArgumentConflict, TOKEN_AS_FLAG));
+    }
     let is_given = |id: &Id| matches.value_source(id.as_str()) > Some(ValueSource::DefaultValue);
     places.0.retain(|_, (id, _)| !is_given(id));
     let given = matches.ids().filter(|id| is_given(id));

@@ -184,7 +184,7 @@ impl Settings {
         if settings.await_cluster
             && (settings.options.join.is_some() || settings.options.token.is_some())
         {
-            let text = "--await-cluster does not go with --join or --token; leave these out and run `docker swarm join`, or add --await-cluster=false";
+            let text = "--await-cluster does not go with --join or a join token; leave these out and run `docker swarm join`, or add --await-cluster=false";
             return Err(fail(
                 ErrorKind::ArgumentConflict,
                 text,

@@ -67,11 +67,6 @@ impl Age {
     }
 }
 
-/// Whether a file that begins with these bytes is sealed.
-pub(crate) fn is_sealed(begin: &[u8]) -> bool {
-    begin.starts_with(b"age-encryption.org/") || begin.starts_with(b"-----BEGIN AGE ")
-}
-
 struct Content {
     age: Age,
     pipe: ChildStdout,

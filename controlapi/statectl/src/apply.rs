@@ -48,7 +48,8 @@ const NO_VERSION: Version = Version { index: u64::MAX };
 /// A file contains YAML documents separated by `---`, or JSON documents one after the other. Each document has a `kind`
 /// (service, network, secret, config, volume or cluster) and a `spec`, like the field `spec` of `inspect -o yaml`. The
 /// name in the spec identifies the object. Applying the same file again changes nothing. A document replaces the whole spec,
-/// except that of the cluster: there it changes only the settings that it names.
+/// except that of the cluster: there it changes only the settings that it names. The policies for restarts, updates and rollbacks
+/// have the usual defaults for the fields that they leave out.
 ///
 /// Services refer to networks, secrets, configs and volumes by name. Amounts can have units (512M, 1m30s), and file modes
 /// are octal (0440). The content of a secret or config is plain text in `text:`, text in base64 in `data:`, or other bytes
@@ -85,7 +86,6 @@ struct Planned {
     kind: &'static str,
     name: String,
     spec: Spec,
-    warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -132,14 +132,12 @@ impl Apply {
             kind,
             name,
             spec,
-            mut warnings,
         } in plan
         {
             if let Spec::Service(service) = &spec {
-                warnings.extend(crate::service::warnings(&mut session.client, service).await);
-            }
-            for warning in warnings {
-                session.note(&format!("warning: {place}: {warning}"))?;
+                for warning in crate::service::warnings(&mut session.client, service).await {
+                    session.note(&format!("warning: {place}: {warning}"))?;
+                }
             }
             let title = format!("{kind}/{}", printable(&name));
             match Box::pin(spec.apply(&mut linker, name)).await {
@@ -257,9 +255,12 @@ impl Planned {
         })?;
         let IgnoredAny = head.spec;
         let written = document.read::<Body<Value>>().map(|body| body.spec);
-        let warnings = written.as_ref().map(partial::surprises).unwrap_or_default();
         let spec = match head.kind.as_str() {
-            Service::KIND => Spec::Service(Box::new(spec(document)?)),
+            Service::KIND => {
+                let mut spec = spec(document)?;
+                partial::complete_policies(&mut spec, &written.map_err(|error| vec![error])?);
+                Spec::Service(Box::new(spec))
+            }
             Network::KIND => Spec::Network(without_default_driver(spec(document)?)),
             Secret::KIND => Spec::Secret(spec(document)?),
             Config::KIND => Spec::Config(spec(document)?),
@@ -280,7 +281,6 @@ impl Planned {
             kind,
             name,
             spec,
-            warnings,
         })
     }
 }

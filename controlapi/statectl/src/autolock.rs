@@ -38,7 +38,7 @@ pub(crate) async fn is_on(client: &mut Client) -> bool {
     setting(client).await.unwrap_or(false)
 }
 
-async fn setting(client: &mut Client) -> Result<bool, Status> {
+pub(crate) async fn setting(client: &mut Client) -> Result<bool, Status> {
     let answer = client
         .control
         .list_clusters(client.freshness.request(ListClustersRequest::default()))

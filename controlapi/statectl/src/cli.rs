@@ -41,6 +41,10 @@ pub(crate) struct Cli {
     #[arg(long, global = true, help_heading = "Global options")]
     no_headers: bool,
 
+    /// Without a leader, let lists, inspections, watches and backups use this manager's last state, which may be old
+    #[arg(long, global = true, help_heading = "Global options")]
+    allow_stale: bool,
+
     #[command(subcommand)]
     command: Command,
 }
@@ -128,6 +132,7 @@ impl Cli {
             format: self.output,
             view,
             only_reads: false,
+            allows_stale: self.allow_stale,
             out,
             err,
         };

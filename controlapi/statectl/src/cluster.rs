@@ -171,7 +171,7 @@ async fn join_token(session: &mut Session<'_>, role: NodeRole, quiet: bool) -> R
     session.print(&match role {
         NodeRole::Worker => format!("docker swarm join --token {token} {address}\n"),
         NodeRole::Manager => {
-            format!("stated --join {address} --token {token} --listen-remote {listen}\n")
+            format!("STATED_TOKEN={token} stated --join {address} --listen-remote {listen}\n")
         }
     })?;
     if role == NodeRole::Manager {

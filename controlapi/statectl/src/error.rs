@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::{fmt, io};
 
 use control_rpc::unlock_key::LOCKED;
+use store_objects::limits::ID_PREFIX_CHARS_MIN;
 use store_objects::phrases::{OUT_OF_SEQUENCE, VERSIONS_OUT_OF_ORDER, WAS_DEMOTED};
 use tonic::{Code, Status, TimeoutExpired};
 use tonic_types::StatusExt as _;
@@ -102,6 +103,21 @@ pub(crate) enum Error {
         /// The name or ID that the user wrote.
         reference: String,
     },
+
+    /// No object has this name or ID, and the text is too short to stand for the ID that starts like this.
+    #[error(
+        "{noun} {reference} not found; a prefix of an ID needs at least {ID_PREFIX_CHARS_MIN} characters"
+    )]
+    ShortPrefix {
+        /// The kind of object.
+        noun: &'static str,
+        /// The text that the user wrote.
+        reference: String,
+    },
+
+    /// No leader has confirmed that the manager's state is current.
+    #[error(transparent)]
+    Stale(Box<Error>),
 
     /// Several objects have this name, or an ID that starts like this.
     #[error("{noun} {reference} is ambiguous ({} matches found):{}", .candidates.len(), Lines(.candidates))]
@@ -263,8 +279,12 @@ impl Error {
             | Self::NoCertificate
             | Self::Certificate { .. }
             | Self::MissingReference { .. } => Exit::Usage,
-            Self::NotFound { .. } | Self::Ambiguous { .. } => Exit::NotFound,
-            Self::NoneChanged(cause) | Self::UnansweredRead(cause) => cause.exit(),
+            Self::NotFound { .. } | Self::ShortPrefix { .. } | Self::Ambiguous { .. } => {
+                Exit::NotFound
+            }
+            Self::NoneChanged(cause) | Self::Stale(cause) | Self::UnansweredRead(cause) => {
+                cause.exit()
+            }
             Self::Conflict { .. } | Self::Busy { .. } => Exit::Conflict,
             Self::Unreachable { .. }
             | Self::NoDefaultPath(_)
@@ -306,10 +326,13 @@ impl Error {
     /// Returns what the user can do.
     fn hint(&self) -> Option<String> {
         let hint = match self {
-            Self::NotFound { noun, .. } => {
+            Self::NotFound { noun, .. } | Self::ShortPrefix { noun, .. } => {
                 return Some(format!("run `statectl {noun} ls` to list all {noun}s"));
             }
             Self::Ambiguous { .. } => "use the full ID",
+            Self::Stale(_) => {
+                "`statectl cluster status` shows the managers; --allow-stale uses this manager's last state, which may be old"
+            }
             Self::NoneChanged(cause) => {
                 return Some(format!("nothing was changed; {}", cause.hint()?));
             }

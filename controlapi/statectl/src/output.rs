@@ -3,12 +3,15 @@
 //! Control characters in text from the server are escaped, because they could change the terminal. Widths are counted in
 //! characters.
 
-mod octal;
+mod applicable;
 
 use std::fmt::Write as _;
 
 use serde::Serialize;
+use store_objects::Annotated;
+use store_objects::wire::Service;
 
+use self::applicable::Node;
 use crate::error::Error;
 use crate::printable::printable;
 
@@ -133,9 +136,22 @@ pub(super) fn json<T: Serialize + ?Sized>(value: &T) -> Result<String, serde_jso
     serde_json::to_string_pretty(value).map(|text| text + "\n")
 }
 
+/// Like [`json`], for objects of a kind. The policies of a service state what `apply` would otherwise change.
+pub(super) fn json_of<K: Annotated>(
+    value: &(impl Serialize + ?Sized),
+) -> Result<String, serde_json::Error> {
+    if K::KIND == Service::KIND {
+        json(&Node::of(value)?)
+    } else {
+        json(value)
+    }
+}
+
 /// Returns an object or a list as YAML, with a newline at the end. File modes are octal.
 pub(super) fn yaml<T: Serialize + ?Sized>(value: &T) -> Result<String, Error> {
-    let mut text = serde_saphyr::to_string(&octal::with_octal_modes(value)?)?;
+    let mut node = Node::of(value)?;
+    node.make_modes_octal();
+    let mut text = serde_saphyr::to_string(&node)?;
     if !text.ends_with('\n') {
         text.push('\n');
     }

@@ -2,6 +2,7 @@
 //!
 //! If several objects match, that is an error, so that a command never changes the wrong one.
 
+use store_objects::limits::ID_PREFIX_CHARS_MIN;
 use tonic::Code;
 
 use crate::connect::Client;
@@ -53,6 +54,12 @@ pub(super) async fn resolve<K: Kind>(
     let mut found = directory.with_name(reference).await?;
     if found.is_empty() {
         found = directory.with_id_prefix(reference).await?;
+        if reference.len() < ID_PREFIX_CHARS_MIN && !found.is_empty() {
+            return Err(Error::ShortPrefix {
+                noun: K::KIND,
+                reference: reference.into(),
+            });
+        }
     }
     match found.len() {
         0 => Err(Error::NotFound {
@@ -129,6 +136,8 @@ mod tests {
             ("ab3", "west"),
             ("east", "ab"),
             ("c", "ab1"),
+            ("0123456a", "north-1"),
+            ("0123457b", "north-2"),
         ];
         Nodes(
             nodes
@@ -154,8 +163,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_prefix_of_an_id_is_enough() {
-        assert_eq!(id_of("ea").await.unwrap(), "east");
+    async fn a_prefix_of_an_id_needs_six_characters() {
+        assert_eq!(id_of("0123456").await.unwrap(), "0123456a");
+        assert_eq!(
+            id_of("ea").await.unwrap_err(),
+            "node ea not found; a prefix of an ID needs at least 6 characters"
+        );
     }
 
     #[tokio::test]
@@ -169,10 +182,10 @@ mod tests {
     #[tokio::test]
     async fn a_prefix_of_several_ids_is_ambiguous() {
         assert!(
-            id_of("a")
+            id_of("012345")
                 .await
                 .unwrap_err()
-                .starts_with("node a is ambiguous (3 matches found)")
+                .starts_with("node 012345 is ambiguous (2 matches found)")
         );
     }
 
@@ -183,7 +196,7 @@ mod tests {
 
     #[tokio::test]
     async fn duplicates_are_removed() {
-        let references = ["ab1", "c", "ab1", "ea"].map(String::from);
+        let references = ["ab1", "c", "ab1", "ab"].map(String::from);
         let found = resolve_all::<Node>(&mut nodes(), &references)
             .await
             .unwrap();

@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use control_rpc::Freshness;
 use control_rpc::statehouse::{RestoreRequest, WARNINGS_HEADER};
+use proposer::backup::is_sealed;
 use tokio::time::interval;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Request, Response, Status};
 
-use crate::age::{self, Age};
+use crate::age::Age;
 use crate::autolock;
 use crate::error::Error;
 use crate::files::Source;
@@ -31,6 +32,9 @@ const SHOW_EVERY: Duration = Duration::from_millis(100);
 ///
 /// All objects that are not in the file are removed, including nodes that joined later. All members of the cluster get the new state, at
 /// once. If the file is incomplete or damaged, nothing changes. Run it with --dry-run first, to learn what stops working.
+///
+/// A backup of this cluster leaves its access as it is: the root certificate, the join tokens, autolock, the managers and operators, and
+/// the revoked certificates.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Restore {
     /// File that `statectl save` wrote; - reads standard input
@@ -84,7 +88,7 @@ impl Restore {
     }
 
     async fn restore(&self, session: &mut Session<'_>, file: File) -> Result<(), Error> {
-        let was_locked = autolock::is_on(&mut session.client).await;
+        let former_key = autolock::key(&mut session.client, None).await?;
         let client = &mut session.client.restore;
         let restore = async |parts| client.restore(request(parts)).await;
         let progress = Progress::new(&mut *session.err, "restoring");
@@ -95,9 +99,11 @@ impl Restore {
         // The warnings must not depend on a leader.
         session.client.freshness = Freshness::Acknowledged;
         if autolock::is_on(&mut session.client).await {
-            session.note("warning: the unlock key is now that of the backup; run `statectl cluster unlock-key` and keep it, before any manager restarts")?;
-            autolock::check(session).await?;
-        } else if was_locked {
+            if autolock::key(&mut session.client, None).await.ok() != Some(former_key) {
+                session.note("warning: the unlock key is now that of the backup; run `statectl cluster unlock-key` and keep it, before any manager restarts")?;
+                autolock::check(session).await?;
+            }
+        } else if former_key.is_some() && autolock::setting(&mut session.client).await.is_ok() {
             session.note("warning: the backup has turned autolock off; `statectl cluster update --autolock true` encrypts the state again")?;
         }
         Ok(())
@@ -116,7 +122,7 @@ impl Restore {
             Some(identity) => Box::new(Age::open(identity, file.into())?),
             None => Box::new(file),
         });
-        if age::is_sealed(file.fill_buf().map_err(unreadable)?) {
+        if is_sealed(file.fill_buf().map_err(unreadable)?) {
             return Err(Error::Usage(format!(
                 "{} is sealed; name the file with its private key with --identity",
                 self.file

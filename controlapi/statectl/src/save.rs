@@ -1,24 +1,31 @@
 //! `statectl save`: writes the whole state to a file.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind, Write};
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
 use std::os::fd::AsFd;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use control_rpc::statehouse::{SaveRequest, SaveResponse};
-use tempfile::NamedTempFile;
+use proposer::backup::{position, save_over_sealed};
+use proposer::{Epoch, Version, saved_header};
+use tokio::sync::oneshot;
+use tokio::task::spawn_blocking;
 use tonic::{Status, Streaming};
 
 use crate::age::Age;
 use crate::autolock;
 use crate::error::Error;
+use crate::printable::printable;
 use crate::progress::Progress;
-use crate::session::Session;
+use crate::session::{Session, make_output_private};
 
 /// Save the whole state to a file
 ///
 /// The file contains all secrets, and the keys of the cluster, in the clear unless you give --recipient. Only its owner can read it (mode
 /// 0600). Changes continue meanwhile. `statectl restore` reads the file.
+///
+/// The command replaces an earlier backup of the same history, and refuses to replace a later backup or another file. It keeps the backup
+/// of another history as FILE.EPOCH, and the last sealed backup as FILE.previous.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Save {
     /// File to write, or to replace once the state is complete; - writes to standard output
@@ -27,54 +34,110 @@ pub(crate) struct Save {
     /// Seal the file for this public key of age or SSH; may be repeated. Needs the program `age`
     #[arg(short, long = "recipient", value_name = "KEY")]
     recipients: Vec<String>,
+
+    /// Write plain text although autolock is on. The file then has all secrets and the unlock key in the clear
+    #[arg(long, conflicts_with = "recipients")]
+    plain: bool,
+}
+
+/// A state that was received completely.
+struct Saved {
+    objects: u64,
+    epoch: Epoch,
+    version: Version,
 }
 
 impl Save {
     pub(crate) async fn run(self, session: &mut Session<'_>) -> Result<(), Error> {
-        if self.recipients.is_empty() && autolock::is_on(&mut session.client).await {
-            session.note("warning: autolock does not cover this backup, which has all secrets and the unlock key in the clear; seal it with --recipient")?;
-        }
         session.accept_old_state().await?;
+        if self.recipients.is_empty()
+            && !self.plain
+            && autolock::setting(&mut session.client).await?
+        {
+            let text = "autolock is on, but a backup has all secrets and the unlock key; seal it with --recipient KEY, or accept plain text with --plain";
+            return Err(Error::Usage(text.to_owned()));
+        }
         let request = session.client.freshness.request(SaveRequest {});
         let parts = session.client.store.save(request).await?;
         let mut parts = parts.into_inner();
         let mut progress = Progress::new(&mut *session.err, "saving");
-        let unwritable = |source| Error::Unwritable {
-            path: self.file.display().to_string(),
-            source,
-        };
-        let saved = if self.file.as_os_str() == "-" {
-            self.write(&mut parts, &mut io::stdout(), &mut progress)
-                .await?
+        let (kept, saved) = if self.file.as_os_str() == "-" {
+            make_output_private();
+            (
+                None,
+                self.write(&mut parts, io::stdout(), &mut progress).await?,
+            )
         } else if fs::metadata(&self.file).is_ok_and(|found| !found.is_file()) {
             // A device or a pipe, which must not be replaced.
             let file = OpenOptions::new().write(true).open(&self.file);
-            let mut file = file.map_err(unwritable)?;
-            let saved = self.write(&mut parts, &mut file, &mut progress).await;
-            saved.map_err(|error| written_to(error, unwritable))?
+            let file = file.map_err(|source| self.unwritable(source))?;
+            let saved = self.write(&mut parts, file, &mut progress).await;
+            let saved = saved.map_err(|error| match error {
+                Error::Output(source) => self.unwritable(source),
+                other => other,
+            });
+            (None, saved?)
         } else {
-            let mut file = new_file(&self.file).map_err(unwritable)?;
-            let saved = self.write(&mut parts, &mut file, &mut progress).await;
-            let saved = saved.map_err(|error| written_to(error, unwritable))?;
-            replace(&self.file, file).map_err(unwritable)?;
-            saved
+            self.replace_file(&mut parts, &mut progress).await?
         };
         drop(progress);
+        if let Some(kept) = kept {
+            let kept = printable(&kept.display().to_string());
+            session.note(&format!("kept the former file as {kept}"))?;
+        }
         session.note(&format!(
             "saved {} objects of version {}",
             saved.objects, saved.version
         ))
     }
 
+    /// Writes the state to the file, by the library's rules for backups. Also returns the new name of the former file, if that is kept.
+    ///
+    /// Those rules block, so they run on another thread, and read the backup from a pipe.
+    async fn replace_file(
+        &self,
+        parts: &mut Streaming<SaveResponse>,
+        progress: &mut Progress<'_>,
+    ) -> Result<(Option<PathBuf>, Saved), Error> {
+        let (open, opened) = oneshot::channel();
+        let (complete, completed) = oneshot::channel::<Saved>();
+        let path = self.file.clone();
+        let saving = spawn_blocking(move || {
+            save_over_sealed(&path, &|begin| position(begin, None), |file| {
+                let (mut reader, writer) = io::pipe()?;
+                let _ = open.send(writer);
+                io::copy(&mut reader, file)?;
+                let saved = completed.blocking_recv();
+                let saved = saved.map_err(|_| io::Error::from(io::ErrorKind::Interrupted))?;
+                Ok((saved.epoch, saved.version, saved))
+            })
+        });
+        let mut failure = None;
+        // There is no pipe if the path is refused.
+        if let Ok(pipe) = opened.await {
+            match self.write(parts, pipe, progress).await {
+                Ok(saved) => _ = complete.send(saved),
+                Err(error) => {
+                    drop(complete);
+                    failure = Some(error);
+                }
+            }
+        }
+        match (saving.await.map_err(io::Error::other)?, failure) {
+            (Err(source), Some(cause)) if source.kind() == io::ErrorKind::Interrupted => Err(cause),
+            (saved, _) => saved.map_err(|source| self.unwritable(source)),
+        }
+    }
+
     /// Like [`receive`], but seals the state if there are recipients.
     async fn write(
         &self,
         parts: &mut Streaming<SaveResponse>,
-        out: &mut (impl Write + AsFd),
+        mut out: impl Write + AsFd,
         progress: &mut Progress<'_>,
-    ) -> Result<SaveResponse, Error> {
+    ) -> Result<Saved, Error> {
         if self.recipients.is_empty() {
-            return receive(parts, out, progress).await;
+            return receive(parts, &mut out, progress).await;
         }
         let (mut age, mut pipe) =
             Age::seal(&self.recipients, out.as_fd().try_clone_to_owned()?.into())?;
@@ -82,63 +145,33 @@ impl Save {
         drop(pipe);
         age.finish().and(saved)
     }
-}
 
-/// Adds the name of the file to an error of writing.
-fn written_to(error: Error, unwritable: impl FnOnce(io::Error) -> Error) -> Error {
-    match error {
-        Error::Output(source) => unwritable(source),
-        other => other,
+    fn unwritable(&self, source: io::Error) -> Error {
+        let path = self.file.display().to_string();
+        Error::Unwritable { path, source }
     }
 }
 
-/// Creates a file beside `path`, with mode 0600. It is removed unless it replaces `path`.
-fn new_file(path: &Path) -> io::Result<NamedTempFile> {
-    tempfile::Builder::new()
-        .prefix(".statectl-")
-        .tempfile_in(directory_of(path))
-}
-
-/// Gives a complete file its name, durably.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "a failed flush is never repeated: the command fails"
-)]
-fn replace(path: &Path, file: NamedTempFile) -> io::Result<()> {
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    match File::open(directory_of(path)).and_then(|directory| directory.sync_all()) {
-        // The directory is write-only, or its file system cannot flush directories.
-        Err(error)
-            if matches!(
-                error.kind(),
-                ErrorKind::PermissionDenied | ErrorKind::InvalidInput | ErrorKind::Unsupported
-            ) =>
-        {
-            Ok(())
-        }
-        flushed => flushed,
-    }
-}
-
-fn directory_of(path: &Path) -> &Path {
-    let parent = path
-        .parent()
-        .filter(|parent| !parent.as_os_str().is_empty());
-    parent.unwrap_or(Path::new("."))
-}
-
-/// Writes all parts, and returns the last response, which has none.
+/// Writes all parts.
 async fn receive(
     parts: &mut Streaming<SaveResponse>,
     out: &mut dyn Write,
     progress: &mut Progress<'_>,
-) -> Result<SaveResponse, Error> {
+) -> Result<Saved, Error> {
+    let mut header = Vec::new();
     while let Some(part) = parts.message().await? {
         if part.data.is_empty() {
             out.flush()?;
-            return Ok(part);
+            // With the header of a newer release, the backup counts as one of another history.
+            let epoch = position(&header, None).map_or(Epoch::ZERO, |(epoch, _)| epoch);
+            let (objects, version) = (part.objects, Version::new(part.version));
+            return Ok(Saved {
+                objects,
+                epoch,
+                version,
+            });
         }
+        header.extend(part.data.iter().take(saved_header::SIZE - header.len()));
         out.write_all(&part.data)?;
         progress.show(part.objects, part.objects_total);
     }

@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind, Write};
 
 use control_rpc::Freshness;
+use rustix::fs::{FileType, Mode, fchmod, fstat};
 use store_objects::wire::ListServiceStatusesRequest;
 use tonic::Code;
 
@@ -20,12 +21,14 @@ pub(super) struct Session<'a> {
     pub(super) view: View,
     /// Whether the command is known to change nothing.
     pub(super) only_reads: bool,
+    /// Whether such a command may use an old state.
+    pub(super) allows_stale: bool,
     pub(super) out: &'a mut dyn Write,
     pub(super) err: &'a mut dyn Write,
 }
 
 impl Session<'_> {
-    /// Begins a command that changes nothing. Without a leader, it then reads the last state of this manager, after a warning.
+    /// Begins a command that changes nothing. Without a leader, it fails, unless the user allows the last state of this manager.
     pub(super) async fn accept_old_state(&mut self) -> Result<(), Error> {
         self.only_reads = true;
         if self.client.freshness != Freshness::Latest {
@@ -40,7 +43,11 @@ impl Session<'_> {
             // The manager's later answers are at least as new.
             Ok(_) => self.client.freshness = Freshness::Acknowledged,
             Err(status) if status.code() == Code::Unavailable => {
+                // The advice would be wrong for a manager that is locked or has no state.
                 read(Freshness::Local).await?;
+                if !self.allows_stale {
+                    return Err(Error::Stale(Box::new(status.into())));
+                }
                 self.client.freshness = Freshness::Local;
                 self.note(&format!(
                     "warning: this is the last state that this manager has, and it may be old: {}",
@@ -83,7 +90,7 @@ impl Session<'_> {
             Format::Table | Format::Wide => K::table(&mut self.client, objects, self.view)
                 .await?
                 .render(self.view.headers),
-            Format::Json => output::json(objects)?,
+            Format::Json => output::json_of::<K>(objects)?,
             Format::Yaml => output::yaml(objects)?,
             Format::Name => objects.iter().map(name_line).collect(),
         };
@@ -96,7 +103,7 @@ impl Session<'_> {
     pub(super) fn print_one<K: Kind>(&mut self, object: &K) -> Result<(), Error> {
         let text = match self.format {
             Format::Table | Format::Wide => format!("{}\n", object.id()),
-            Format::Json => output::json(object)?,
+            Format::Json => output::json_of::<K>(object)?,
             Format::Yaml => output::yaml(object)?,
             Format::Name => name_line(object),
         };
@@ -117,6 +124,15 @@ impl Session<'_> {
             }
         };
         self.print_one(&object)
+    }
+}
+
+/// Lets only its owner read the file to which stdout is redirected, if there is one. Call it before printing a key.
+pub(super) fn make_output_private() {
+    let is_file = fstat(io::stdout()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_file());
+    if is_file {
+        // Only the owner may do that, and some file systems have no modes.
+        let _ = fchmod(io::stdout(), Mode::RUSR | Mode::WUSR);
     }
 }
 

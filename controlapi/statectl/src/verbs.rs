@@ -87,7 +87,9 @@ impl Named {
     ) -> Result<Vec<K>, Error> {
         self.resolve(session).await.map_err(|error| match error {
             // Docker goes on with the other names, so its users would expect that.
-            Error::NotFound { .. } | Error::Ambiguous { .. } if self.references.len() > 1 => {
+            Error::NotFound { .. } | Error::ShortPrefix { .. } | Error::Ambiguous { .. }
+                if self.references.len() > 1 =>
+            {
                 Error::NoneChanged(Box::new(error))
             }
             _ => error,
@@ -146,7 +148,7 @@ impl Inspect {
             session.format
         };
         let text = match (format, objects.as_slice()) {
-            (Format::Json, [object]) => output::json(object)?,
+            (Format::Json, [object]) => output::json_of::<K>(object)?,
             (Format::Yaml, [object]) => output::yaml(object)?,
             (Format::Json | Format::Yaml | Format::Name, _) => {
                 return session.print_list(&objects).await;

@@ -31,7 +31,8 @@ impl Server {
             Api(directory.path().join("api.sock")),
         );
         let mut command = command(&directory.path().join("state"), &socket);
-        command.arg("--docker-socket").arg(api.host()).args(options);
+        command.arg("--docker-socket").arg(api.host());
+        crate::add_arguments(&mut command, options);
         Self {
             stated: Stated::start_by(command, socket),
             api,

@@ -28,5 +28,5 @@ pub use process::{STARTING, inside, spawn};
 pub use program::{stated, workers};
 pub use proposer_testing::{Need, assert_within, is_linux_or_skip, skip};
 pub use requests::{create, create_config, replicated, service};
-pub use server::{Stated, command, run, socket_in};
+pub use server::{Stated, add_arguments, command, run, socket_in, with_token};
 pub use wait::{PATIENCE, until, until_blocking};

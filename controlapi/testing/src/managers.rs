@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
+use control_rpc::Freshness;
 use control_rpc::control_client::ControlClient;
 use store_objects::wire::raft_member_status::Reachability;
 use store_objects::wire::{
@@ -17,7 +18,7 @@ use crate::disk::Disk;
 use crate::docker::Api;
 use crate::hanging_disk::HangingDisk;
 use crate::loopback::own_loopback;
-use crate::server::command_of;
+use crate::server::{add_arguments, command_of, with_token};
 use crate::{Stated, inside, socket_in, stated, until};
 
 /// A manager that can be started again with the same command line.
@@ -103,7 +104,7 @@ impl Manager {
         let mut arguments = vec!["--listen-remote".to_owned(), address];
         if let Some((manager, token)) = join {
             let address = manager.server.remote();
-            arguments.extend(["--join", address, "--token", token].map(str::to_owned));
+            arguments.extend(["--join", address, &with_token(token)].map(str::to_owned));
         }
         arguments.extend(options.iter().map(ToString::to_string));
         let server = run(program, &host, directory.path(), &arguments);
@@ -153,7 +154,7 @@ impl Manager {
 
     /// Returns the nodes that this manager has.
     pub async fn nodes(&self) -> Result<Vec<Node>, Status> {
-        let request = ListNodesRequest::default();
+        let request = Freshness::Acknowledged.request(ListNodesRequest::default());
         let mut client = ControlClient::new(self.server.try_channel().await?);
         let nodes = client.list_nodes(request).await?;
         Ok(nodes.into_inner().nodes)
@@ -176,7 +177,9 @@ impl Manager {
     /// Returns the names of the services that this manager has.
     pub async fn services(&self) -> BTreeSet<String> {
         let mut control = self.server.control().await;
-        let services = control.list_services(ListServicesRequest::default()).await;
+        let services = control
+            .list_services(Freshness::Acknowledged.request(ListServicesRequest::default()))
+            .await;
         let services = services.unwrap().into_inner().services;
         let names = services.iter().filter_map(|service| {
             let annotations = service.spec.as_ref()?.annotations.as_ref()?;
@@ -204,7 +207,7 @@ fn run(program: &Path, host: &Host, directory: &Path, arguments: &[String]) -> S
     if let Host::Hanging(disk) = host {
         disk.attach(command.args(["--listen-metrics", "127.0.0.1:0"]));
     }
-    command.args(arguments);
+    add_arguments(&mut command, arguments);
     Stated::start_by(command, socket)
 }
 

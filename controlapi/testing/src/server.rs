@@ -229,3 +229,20 @@ pub(crate) fn command_of(program: &Path, state_dir: &Path, socket: &Path) -> Com
     command.env_remove("RUST_LOG").arg("--log").arg(filter);
     command
 }
+
+const TOKEN_VARIABLE: &str = "STATED_TOKEN";
+
+/// Returns the word that gives a server a join token, for [`add_arguments`].
+pub fn with_token(token: &str) -> String {
+    format!("{TOKEN_VARIABLE}={token}")
+}
+
+/// Adds arguments to the command of a server. A word from [`with_token`] becomes a variable.
+pub fn add_arguments(command: &mut Command, words: &[impl AsRef<str>]) {
+    for word in words.iter().map(AsRef::as_ref) {
+        match word.split_once('=') {
+            Some((TOKEN_VARIABLE, token)) => command.env(TOKEN_VARIABLE, token),
+            _ => command.arg(word),
+        };
+    }
+}

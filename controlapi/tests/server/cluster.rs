@@ -12,8 +12,8 @@ use control_testing::loopback::unread_bytes;
 use control_testing::managers::{Host, Manager, are_complete, start_steady, start_three, tokens};
 use control_testing::worker::start_all;
 use control_testing::{
-    Need, PATIENCE, assert_within, command, create, create_config, is_linux_or_skip, skip,
-    socket_in, until,
+    Need, PATIENCE, add_arguments, assert_within, command, create, create_config, is_linux_or_skip,
+    skip, socket_in, until, with_token,
 };
 use futures_util::future::join_all;
 use store_objects::wire::node_spec::Availability;
@@ -340,7 +340,8 @@ async fn a_longer_election_timeout_keeps_a_leader_that_stands_still() {
 /// Runs a server that is expected not to start, and returns its exit code and its error.
 pub(crate) fn refused(directory: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = command(&directory.join("state"), &socket_in(directory));
-    let output = command.args(arguments).output().unwrap();
+    add_arguments(&mut command, arguments);
+    let output = command.output().unwrap();
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     (output.status.code(), text)
 }
@@ -356,8 +357,7 @@ async fn a_join_gives_up_on_a_frozen_manager() {
         "--listen-remote=127.0.0.1:0",
         "--join",
         &silent,
-        "--token",
-        &token,
+        &with_token(&token),
     ];
     let (code, text) = refused(tempfile::tempdir().unwrap().path(), &join);
     assert_eq!(code, Some(5), "{text}");
@@ -373,19 +373,35 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
     let empty = tempfile::tempdir().unwrap();
     let join = |address: &str, token: &str| {
         let remote = ["--listen-remote", "127.0.0.1:0"];
-        let join = ["--join", address, "--token", token];
+        let join = ["--join", address, &with_token(token)];
         refused(empty.path(), &[&remote[..], &join[..]].concat())
     };
-    let remote = ["--listen-remote", "127.0.0.1:0", "--token", &tokens.manager];
+    let remote = [
+        "--listen-remote",
+        "127.0.0.1:0",
+        &with_token(&tokens.manager),
+    ];
     let own = ["--advertise", "127.0.0.1:1", "--join", "127.0.0.1:1"];
     let (code, text) = refused(empty.path(), &["--election-timeout-ms=5000"]);
     assert!(code == Some(2) && text.contains("400..=2000"), "{text}");
     let (code, text) = refused(empty.path(), &remote);
     assert_eq!(code, Some(2), "{text}");
-    assert!(text.contains("--token needs --join"), "{text}");
+    assert!(text.contains("a join token needs --join"), "{text}");
+    // Regression: the token stayed in the list of processes for as long as the server ran.
+    let flag = [
+        remote[0],
+        remote[1],
+        "--join",
+        address,
+        "--token",
+        &tokens.manager,
+    ];
+    let (code, text) = refused(empty.path(), &flag);
+    assert!(code == Some(2) && text.contains("STATED_TOKEN"), "{text}");
+    assert!(!text.contains(&tokens.manager), "{text}");
     for ((code, text), expected) in [
         (
-            refused(empty.path(), &[remote, own].concat()),
+            refused(empty.path(), &[&remote[..], &own].concat()),
             "that is this server",
         ),
         (join(address, "SWMTKN-1"), "is not a join token"),
@@ -408,14 +424,14 @@ async fn mistakes_in_the_command_line_have_clear_errors() {
     manager.kill();
     manager
         .arguments
-        .extend(["--join", "127.0.0.1:1", "--token", &other].map(str::to_owned));
+        .extend(["--join", "127.0.0.1:1", &with_token(&other)].map(str::to_owned));
     manager.start_again();
     manager.server.ask_to_end();
     assert!(manager.server.ended().success());
     assert!(
         manager
             .log()
-            .contains("--token is not of this manager's cluster")
+            .contains("the join token is not of this manager's cluster")
     );
     let (code, text) = refused(manager.directory.path(), &[]);
     assert_eq!(code, Some(3), "{text}");

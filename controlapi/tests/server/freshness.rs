@@ -38,11 +38,18 @@ async fn a_restarted_manager_without_a_leader_answers_only_those_who_accept_an_o
         watch.watch(WatchRequest::default()),
         store.save(SaveRequest {}),
     );
-    for refused in [listed.unwrap_err(), watched.unwrap_err()] {
+    for refused in [
+        listed.unwrap_err(),
+        watched.unwrap_err(),
+        saved.unwrap_err(),
+    ] {
         assert_eq!(refused.code(), Code::Unavailable, "{refused}");
         assert!(refused.message().contains("only 1 of 3"), "{refused}");
     }
-    saved.unwrap();
+    store
+        .save(Freshness::Local.request(SaveRequest {}))
+        .await
+        .unwrap();
     let old = Freshness::Local.request(list());
     control.list_services(old).await.unwrap();
 
@@ -86,7 +93,7 @@ async fn a_leader_that_has_just_lost_its_followers_answers_nothing_as_current() 
     third.kill();
     let (key, listed) = tokio::join!(
         ca.get_unlock_key(GetUnlockKeyRequest {}),
-        control.list_services(Freshness::Latest.request(ListServicesRequest::default())),
+        control.list_services(ListServicesRequest::default()),
     );
     for refused in [key.unwrap_err(), listed.unwrap_err()] {
         assert_eq!(refused.code(), Code::Unavailable, "{refused}");

@@ -65,8 +65,7 @@ async fn joining_a_docker_swarm_fails_before_it_creates_a_node() {
         "127.0.0.1:0",
         "--join",
         &address,
-        "--token",
-        &token,
+        &control_testing::with_token(&token),
     ];
     let (code, text) = refused(directory.path(), &arguments);
     assert!(

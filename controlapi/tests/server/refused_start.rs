@@ -43,9 +43,8 @@ async fn a_manager_without_its_socket_does_not_join() {
         "127.0.0.1:0",
         "--join",
         first.server.remote(),
-        "--token",
-        &token,
     ]);
+    second.env("STATED_TOKEN", token);
     assert_eq!(second.output().unwrap().status.code(), Some(4));
     assert_eq!(first.nodes().await.unwrap().len(), 1);
 }

@@ -176,9 +176,14 @@ async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
     write(&second, "meanwhile").await;
     first.kill();
     fs::remove_dir_all(&state).unwrap();
-    first
-        .arguments
-        .extend(["--join", second.server.remote(), "--token", &token].map(str::to_owned));
+    first.arguments.extend(
+        [
+            "--join",
+            second.server.remote(),
+            &control_testing::with_token(&token),
+        ]
+        .map(str::to_owned),
+    );
     first.start_again();
     assert!(first.has_service("before").await);
     until(

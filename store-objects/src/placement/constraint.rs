@@ -11,14 +11,14 @@ use crate::wire::{Node, NodeRole, TaskSpec};
 use crate::{Subnet, pairing};
 
 /// A condition for the nodes on which a task may run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Constraint {
     key: String,
     operator: Operator,
     value: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Operator {
     Equal,
     NotEqual,

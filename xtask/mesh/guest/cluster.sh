@@ -94,7 +94,7 @@ start_cluster() {
         start_engine "$name" && tar -C /lab/image -c . | engine "$name" import - "$IMAGE" >/dev/null || return
     done
     start_manager "$MANAGER" && token=$(manager swarm join-token -q manager) || return
-    for name in "${MANAGERS[@]:1}"; do start_manager "$name" --join "${ADDRESS[$MANAGER]}:2377" --token "$token" || return; done
+    for name in "${MANAGERS[@]:1}"; do STATED_TOKEN=$token start_manager "$name" --join "${ADDRESS[$MANAGER]}:2377" || return; done
     token=$(manager swarm join-token -q worker) || return
     for name in "${workers[@]}"; do
         engine "$name" swarm join --token "$token" "${ADDRESS[$MANAGER]}:2377" >/dev/null || return

@@ -3,7 +3,7 @@
 //! The tables below define the design. The rules compare them with the output of `cargo metadata`. `xtask` is not in a
 //! layer: it may use any external package, but no member, and no member may use it.
 //!
-//! The client contains neither a store nor a log: `control-rpc` and `statectl` use `store-objects` without its tables.
+//! The client contains no store: `control-rpc` and `statectl` use `store-objects` without its tables, and `proposer` only for backup files.
 
 use crate::workspace::{Dependency, Kind, Package, Target};
 
@@ -156,7 +156,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "control-import",
         ],
     ),
-    ("statectl", &["store-objects", "control-rpc"]),
+    ("statectl", &["proposer", "store-objects", "control-rpc"]),
     (
         "control-testing",
         &[
@@ -198,10 +198,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
     ),
     ("statehouse", &["proposer-testing"]),
     ("controlapi", &["control-testing", "store-cli"]),
-    (
-        "statectl",
-        &["proposer", "store-core", "controlapi", "control-testing"],
-    ),
+    ("statectl", &["store-core", "controlapi", "control-testing"]),
 ];
 
 /// The feature that would bring the engine into the client.

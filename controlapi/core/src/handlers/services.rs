@@ -121,6 +121,7 @@ impl Control {
     /// - `Unimplemented`: it changes the deprecated list of networks.
     /// - `InvalidArgument`: a secret or config that it names does not exist.
     /// - `Unimplemented`: it changes mode or name.
+    /// - `InvalidArgument`: it adds a constraint that no node can ever meet.
     /// - `FailedPrecondition`: a rollback without a previous spec; a port published through the ingress network when there is
     ///   none.
     /// - `InvalidArgument`: a rollback to a spec that needs a removed object, or a port of another service.

@@ -1,8 +1,11 @@
 //! Registry credentials. Clients see a placeholder, and an update that sends it back keeps the credentials.
+//!
+//! Engines send the credentials of a task to the registry of its image. So stored credentials never pass to an image of another registry.
 
 use control_rules::Invalid;
+use store_objects::image::have_same_registry;
 use store_objects::wire::task_spec::Runtime;
-use store_objects::wire::{Service, ServiceSpec, Shared, Task, TaskSpec};
+use store_objects::wire::{ContainerSpec, Service, ServiceSpec, Shared, Task, TaskSpec};
 
 /// Stands for the credentials in the spec of a service or task. Credentials are base64, so none looks like this.
 const CURRENT: &str = "<redacted>";
@@ -32,7 +35,7 @@ pub(super) fn hidden_in_task(mut task: Task) -> Task {
     task
 }
 
-/// Returns a client's spec, with the stored credentials in place of a placeholder.
+/// Returns a client's spec, with the stored credentials in place of a placeholder. If they are for another registry, the spec has none.
 pub(crate) fn restored(
     spec: &Shared<ServiceSpec>,
     stored: &Service,
@@ -43,32 +46,47 @@ pub(crate) fn restored(
         Some(PREVIOUS) => &stored.previous_spec,
         _ => return Ok(spec),
     };
-    let credentials = source
-        .as_ref()
-        .and_then(|source| of(source.task.as_ref()))
-        .ok_or_else(|| {
-            Invalid::argument(
-                "the registry credentials are redacted, and this service has none to keep",
-            )
-            .at("spec.task.container.pull_options.registry_auth")
-            .advise("send the credentials, or leave the field out")
-        })?;
-    set(&mut spec.task, credentials);
+    let source = source.as_ref().and_then(|source| source.task.as_ref());
+    let credentials = of(source).ok_or_else(|| {
+        Invalid::argument(
+            "the registry credentials are redacted, and this service has none to keep",
+        )
+        .at("spec.task.container.pull_options.registry_auth")
+        .advise("send the credentials, or leave the field out")
+    })?;
+    if have_same_registry(image(source), image(spec.task.as_ref())) {
+        set(&mut spec.task, credentials);
+    } else if let Some(container) = container_mut(&mut spec.task) {
+        container.pull_options = None;
+    }
     Ok(spec)
 }
 
 /// Returns the credentials in a spec.
 pub(crate) fn of(task: Option<&Shared<TaskSpec>>) -> Option<&str> {
-    let Runtime::Container(container) = task?.runtime.as_ref()? else {
-        return None;
-    };
-    Some(&*container.pull_options.as_ref()?.registry_auth).filter(|text| !text.is_empty())
+    Some(&*container(task)?.pull_options.as_ref()?.registry_auth).filter(|text| !text.is_empty())
 }
 
 fn set(task: &mut Option<Shared<TaskSpec>>, credentials: &str) {
-    if let Some(Runtime::Container(container)) =
-        task.as_mut().and_then(|task| task.runtime.as_mut())
-    {
+    if let Some(container) = container_mut(task) {
         credentials.clone_into(&mut container.pull_options.get_or_insert_default().registry_auth);
+    }
+}
+
+fn image(task: Option<&Shared<TaskSpec>>) -> &str {
+    container(task).map_or("", |container| &container.image)
+}
+
+fn container(task: Option<&Shared<TaskSpec>>) -> Option<&ContainerSpec> {
+    match task?.runtime.as_ref()? {
+        Runtime::Container(container) => Some(container),
+        _ => None,
+    }
+}
+
+fn container_mut(task: &mut Option<Shared<TaskSpec>>) -> Option<&mut ContainerSpec> {
+    match task.as_mut()?.runtime.as_mut()? {
+        Runtime::Container(container) => Some(container),
+        _ => None,
     }
 }

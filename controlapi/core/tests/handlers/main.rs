@@ -3,6 +3,7 @@
 mod cases;
 mod clusters;
 mod control_api;
+mod credentials;
 mod errors;
 mod networks;
 mod references;

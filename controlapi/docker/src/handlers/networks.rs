@@ -189,17 +189,20 @@ async fn of_cluster(
     engine: Option<&Engine>,
     text: &str,
 ) -> Result<Option<Network>> {
-    let mut found: Vec<Network> = lookup::candidates(control, text).await?;
+    let mut found = lookup::candidates::<Network>(control, text).await;
     if let Some(engine) = engine {
-        found.retain(|network| !is_predefined(network));
-        if found.is_empty() {
-            return Ok(None);
-        }
+        let is_exact = match &mut found {
+            Ok(found) => {
+                found.retain(|network| !is_predefined(network));
+                if found.is_empty() {
+                    return Ok(None);
+                }
+                found.iter().any(|it| it.id == text || it.name() == text)
+            }
+            Err(error) => !error.is_not_found(),
+        };
         // A local network's name, such as `db`, can also be the beginning of an ID.
-        if found
-            .iter()
-            .all(|network| network.id != text && network.name() != text)
-        {
+        if !is_exact {
             match engine.get_json(&format!("/networks/{text}")).await {
                 Ok(network) if network["Scope"] != "swarm" => return Ok(None),
                 Err(error) if !error.is_not_found() => return Err(error),
@@ -207,7 +210,7 @@ async fn of_cluster(
             }
         }
     }
-    lookup::only(found, "network", text).map(Some)
+    lookup::only(found?, "network", text).map(Some)
 }
 
 async fn selected(control: &Control, filters: &Filters) -> Result<Vec<Network>> {

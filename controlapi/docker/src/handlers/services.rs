@@ -88,8 +88,9 @@ pub(crate) async fn create(mut call: Call<'_>) -> Result<Response> {
             spec: Some(spec.clone()),
         })
         .await?;
-    let mut body = json!({ "ID": created.service.unwrap_or_default().id });
-    if let Some(warnings) = warnings_of(&call.control, &spec).await {
+    let created = created.service.unwrap_or_default();
+    let mut body = json!({ "ID": created.id });
+    if let Some(warnings) = warnings_of(&call.control, &spec, &created).await {
         body["Warnings"] = warnings.into();
     }
     Ok((StatusCode::CREATED, respond::json(&body)).into_response())
@@ -134,9 +135,9 @@ pub(crate) async fn update(mut call: Call<'_>, id: &str) -> Result<Response> {
         spec: Some(spec.clone()),
         rollback: rollback.into(),
     };
-    call.control.call(request).await?;
+    let updated = call.control.call(request).await?.service;
     let warnings = match rollback {
-        Rollback::None => warnings_of(&call.control, &spec).await,
+        Rollback::None => warnings_of(&call.control, &spec, &updated.unwrap_or_default()).await,
         Rollback::Previous => None,
     };
     Ok(respond::json(&json!({ "Warnings": warnings })))
@@ -151,8 +152,13 @@ pub(crate) async fn remove(call: Call<'_>, id: &str) -> Result<Response> {
 }
 
 /// Returns what the client should print about a spec that cannot work.
-async fn warnings_of(control: &Control, spec: &ServiceSpec) -> Option<Vec<String>> {
-    let warnings = warnings::of_service(&mut control.client(), spec).await;
+async fn warnings_of(
+    control: &Control,
+    spec: &ServiceSpec,
+    stored: &Service,
+) -> Option<Vec<String>> {
+    let mut warnings = warnings::of_service(&mut control.client(), spec).await;
+    warnings.extend(warnings::of_credentials(spec, stored).map(str::to_owned));
     Some(warnings).filter(|warnings| !warnings.is_empty())
 }
 

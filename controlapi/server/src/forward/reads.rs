@@ -13,7 +13,7 @@ use tonic::body::Body;
 use tonic::codegen::http::{Request, Response};
 
 use super::sendable::Sendable;
-use super::{Forward, LEADER_WAIT, OF_ANY_STATE, QUERIES, SAVE, is_in};
+use super::{Forward, LEADER_WAIT, OF_ANY_STATE, QUERIES, is_in};
 use crate::caller::Caller;
 use crate::routes::Answer;
 
@@ -59,10 +59,8 @@ impl Forward {
 
     /// Begins a stream once the copy is fresh enough.
     async fn stream(&self, request: Request<Body>, freshness: Freshness) -> Response<Body> {
-        let is_rescue = request.uri().path() == SAVE && freshness == Freshness::Acknowledged;
         let reached = timeout(LEADER_WAIT, self.copy.reach(freshness)).await;
         let reached = reached.unwrap_or_else(|_| match self.cluster.leader() {
-            Leader::Unknown if is_rescue => Ok(()),
             Leader::Unknown => Err(self.why_no_leader()),
             Leader::Here | Leader::At { .. } => Err(AbortReason::NotCaughtUp(
                 "this manager has not caught up with the leader".to_owned(),

@@ -16,7 +16,9 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::harm;
-use super::restore::{Parts, add_warnings, asks_for_warnings, off_thread, too_large};
+use super::restore::{
+    Parts, add_warnings, amend, asks_for_warnings, off_thread, refusal, too_large,
+};
 
 /// Maximum size of a restored state in the log of a cluster, in bytes.
 const STATE_BYTES_MAX: usize = 1_023 << 20;
@@ -42,13 +44,16 @@ impl BackupService {
             Ok(Ok(latest)) => (latest, None),
             _ => (self.store.partial_view(), Some(NO_LEADER)),
         };
+        let store = self.store.clone();
         off_thread(move || {
-            let mut warnings = harm::warnings(&now, &saved);
-            let more = harm::of_autolock(&now, &saved).into_iter().chain(doubt);
+            let restored = store.preview_amended(&now, &saved, &amend);
+            let restored = restored.map_err(refusal)?;
+            let mut warnings = harm::warnings(&now, &restored);
+            let more = harm::of_autolock(&now, &restored).into_iter().chain(doubt);
             warnings.extend(more.map(str::to_owned));
-            warnings
+            Ok(warnings)
         })
-        .await
+        .await?
     }
 }
 

@@ -1,28 +1,28 @@
 //! Says what stops and what starts when a saved state replaces the current one. A restore and its dry run give the same warnings.
 //!
 //! Engines stop every task that the state does not give them, and a certificate is valid if the state's root has signed it and the state
-//! does not revoke it. So all warnings follow from comparing the two states.
+//! does not revoke it. So all warnings follow from comparing the two states. The saved state has already got the present access, if it is
+//! of the same cluster.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use control_authority::Certificate;
 use control_core::plumbing::{RECORD_PREFIX, cluster_object, is_revoked, is_to_be_worker};
 use controlapi_manager::autolock::Setting;
 use orchestrator::is_attachment;
 use store_core::{Kind, Object, Query, Read as _, Snapshot};
-use store_objects::pairing::{is_demoted_manager, is_manager_process};
+use store_objects::pairing::is_manager_process;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{
-    Cluster, Config, Extension, Network, Node, NodeRole, NodeSpec, Resource, RootCa, Secret,
-    Service, Task, Volume,
+    Config, Extension, Network, Node, NodeRole, NodeSpec, Resource, Secret, Service, Task, Volume,
 };
 use store_objects::{Annotated, FoldedName, Id, Orchestration, network, task};
 
 /// Maximum size of the names in one warning, in bytes: more than a thousand IDs. All warnings together stay below 1 MiB.
 const NAMES_BYTES_MAX: usize = 32 << 10;
-/// Network keys that one rotation replaces. Engines can follow one rotation at a time, in either direction.
-const KEYS_PER_ROTATION: usize = 2;
+const OF_ANOTHER_CLUSTER: [&str; 2] = [
+    "the current join tokens stop working, and those of the backup work again",
+    "the backup has the root certificate of another cluster; certificates of that root work, and operators with the current root need new ones",
+];
 
 type State = Snapshot<Orchestration>;
 
@@ -45,11 +45,10 @@ pub(super) fn warnings(now: &State, saved: &State) -> Vec<String> {
     harm.of_objects::<Extension>(|it| !it.id.starts_with(RECORD_PREFIX));
     harm.of_objects::<Resource>(|_| true);
     // Without a cluster object, the restore creates one, with a new root.
-    let none = Arc::default();
-    let [old, new] = [now, saved].map(|state| cluster_object(state).unwrap_or(&none));
-    harm.of_root(old, new);
-    harm.of_revocations(old, new);
-    harm.of_network_keys(old, new);
+    let [old, new] = [now, saved].map(|state| cluster_object(state).ok().map(|it| &it.id));
+    if old != new {
+        harm.warnings.extend(OF_ANOTHER_CLUSTER.map(str::to_owned));
+    }
     harm.warnings
 }
 
@@ -102,14 +101,8 @@ impl<'a> Harm<'a> {
         all.map(move |object| (&**object, saved.get::<O>(object.key()).map(|it| &**it)))
     }
 
-    /// Returns the engines that both states have.
-    fn kept_engines(&self) -> impl Iterator<Item = &'a Node> + use<'a> {
-        let kept = self.pairs::<Node>().filter(|(_, saved)| saved.is_some());
-        kept.map(|(node, _)| node).filter(|node| is_engine(node))
-    }
-
     fn of_nodes(&mut self) {
-        let (mut engines, mut demoted, mut promoted) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut engines, mut demoted) = (Vec::new(), Vec::new());
         for (node, saved) in self.pairs::<Node>() {
             if is_engine(node) {
                 engines.extend(saved.is_none().then(|| name(node)));
@@ -117,11 +110,7 @@ impl<'a> Harm<'a> {
                 // A manager that the saved state does not know gets its node again.
                 let is_out =
                     saved.map_or_else(|| is_revoked(self.saved, &node.id), is_to_be_worker);
-                match (is_to_be_worker(node), is_out) {
-                    (false, true) => demoted.push(name(node)),
-                    (true, false) if saved.is_some() => promoted.push(name(node)),
-                    _ => {}
-                }
+                demoted.extend((is_out && !is_to_be_worker(node)).then(|| name(node)));
             }
         }
         self.warn(
@@ -132,7 +121,6 @@ impl<'a> Harm<'a> {
             "these managers are demoted or removed in the backup, so they stop being managers",
             demoted,
         );
-        self.warn("these demoted managers become managers again", promoted);
         let availability = |node: &Node| {
             node.spec
                 .as_ref()
@@ -212,91 +200,6 @@ impl<'a> Harm<'a> {
         let text = format!("the restore removes these {}s", O::KIND);
         self.warn(&text, removed.map(|(object, _)| object.name()));
     }
-
-    fn of_root(&mut self, now: &Cluster, saved: &Cluster) {
-        let [old, new] = [now, saved].map(|cluster| cluster.root_ca.clone().unwrap_or_default());
-        if old.join_tokens != new.join_tokens {
-            let text = "the current join tokens stop working, and those of the backup work again";
-            self.warnings.push(text.to_owned());
-        }
-        if now.id == saved.id && has_root(&new, &old.ca_cert) {
-            return;
-        }
-        let whose = if now.id == saved.id {
-            "the backup has another root certificate"
-        } else {
-            "the backup has the root certificate of another cluster"
-        };
-        self.warnings.push(format!(
-            "{whose}; certificates of that root work, even if a rotation has revoked them, and operators with the current root need new ones"
-        ));
-        // A certificate from a rotation comes with the previous root's signature of the new one.
-        let roots = Certificate::read_all(&new.ca_cert).unwrap_or_default();
-        let is_accepted = |node: &&Node| {
-            let chain = node.certificate.as_deref();
-            let chain = chain.and_then(|chain| Certificate::read_all(&chain.certificate));
-            let mut chain = chain.into_iter().flatten();
-            chain.any(|link| roots.iter().any(|root| link.is_signed_by(root)))
-        };
-        let (accepted, locked_out): (Vec<_>, Vec<_>) = self.kept_engines().partition(is_accepted);
-        self.warn(
-            "that root locks these engines out; each must leave the swarm and join again, which stops its containers",
-            locked_out.into_iter().map(name),
-        );
-        self.warn(
-            "these engines learn of that root only if they are connected during the restore, and are otherwise locked out",
-            accepted.into_iter().map(name),
-        );
-    }
-
-    /// Finds the certificates that are valid against the operator's expectation.
-    fn of_revocations(&mut self, now: &Cluster, saved: &Cluster) {
-        let records = self.now.find(Query::<Extension>::all());
-        let recorded = records.filter_map(|record| record.id.strip_prefix(RECORD_PREFIX));
-        let listed = now.blacklisted_certificates.keys().map(String::as_str);
-        let mut revived: BTreeSet<_> = listed.chain(recorded).collect();
-        revived.retain(|id| !is_revoked(self.saved, id));
-        let is_back = |id: &&str| self.saved.get::<Node>(Id::new(id)).is_some();
-        let (back, removed): (Vec<_>, Vec<_>) = revived.into_iter().partition(is_back);
-        self.warn(
-            "the backup brings back removed nodes, and their certificates work again; revoke them with `statectl node rm`",
-            back,
-        );
-        let [old, new] = [now, saved].map(|it| it.root_ca.as_ref().map(|root| &root.ca_cert));
-        if now.id != saved.id || old != new {
-            return;
-        }
-        // These have a manager's rights, and no server registers them again.
-        let is_powerful = |node| is_operator(node) || is_demoted_manager(node);
-        let state = self.saved;
-        let newer = self.pairs::<Node>().filter(|(node, saved)| {
-            saved.is_none() && is_powerful(node) && !is_revoked(state, &node.id)
-        });
-        self.warn(
-            "the certificates of these nodes work although the backup lacks the nodes; revoke them with `statectl cluster rotate-root`",
-            newer.map(|(node, _)| name(node)).chain(removed),
-        );
-    }
-
-    fn of_network_keys(&mut self, now: &Cluster, saved: &Cluster) {
-        let keys = now.network_bootstrap_keys.iter();
-        let gone = keys.filter(|key| !saved.network_bootstrap_keys.contains(key));
-        if gone.count() > KEYS_PER_ROTATION {
-            let engines = self
-                .kept_engines()
-                .filter(|node| !node.attachments.is_empty());
-            self.warn(
-                "the backup has other network keys, so traffic between nodes may fail until you restart these engines",
-                engines.map(name),
-            );
-        }
-    }
-}
-
-/// Whether a certificate is the root, or the one to which a rotation leads.
-fn has_root(root: &RootCa, certificate: &[u8]) -> bool {
-    let next = root.root_rotation.as_ref();
-    root.ca_cert == certificate || next.is_some_and(|next| next.ca_cert == certificate)
 }
 
 /// Whether a node stands for the certificate of a person or a program.

@@ -3,13 +3,13 @@
 use std::io::{self, Read};
 
 use control_core::Refusal;
-use control_core::plumbing::TOO_LARGE;
+use control_core::plumbing::{TOO_LARGE, keep_access};
 use control_rpc::statehouse::{RestoreRequest, RestoreResponse, WARNINGS_HEADER};
 use control_rules::Invalid;
 use controlapi_manager::bootstrap::{bootstrap, is_complete};
 use proposer::{AbortReason, RestoreError};
 use prost::bytes::{Buf as _, Bytes};
-use store_core::{RestoreStateError, Store, TransactionError};
+use store_core::{RestoreStateError, Store, TransactionError, WriteTx};
 use store_objects::{IdSource, Orchestration};
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
@@ -27,7 +27,7 @@ pub(super) async fn restore(
     let before = asks_for_warnings(&request).then(|| store.view());
     let parts = Parts::new(request.into_inner()).chain(EndInTerm(Validity::current()));
     off_thread(move || {
-        let version = store.restore(parts).map_err(refusal)?;
+        let version = store.restore_amended(parts, &amend).map_err(refusal)?;
         let restored = store.view();
         // A program without a server may have saved a state that lacks the objects of a cluster.
         if !is_complete(&restored)
@@ -49,6 +49,13 @@ pub(super) async fn restore(
     .await?
 }
 
+pub(super) fn amend(
+    present: &WriteTx<'_, Orchestration>,
+    saved: &mut WriteTx<'_, Orchestration>,
+) -> Result<(), String> {
+    keep_access(present, saved).map_err(|refusal| refusal.to_string())
+}
+
 /// Clients must ask, because most of them refuse large headers.
 pub(super) fn asks_for_warnings<T>(request: &Request<T>) -> bool {
     request.metadata().get_bin(WARNINGS_HEADER).is_some()
@@ -67,7 +74,7 @@ pub(super) async fn off_thread<T: Send + 'static>(
     ended.map_err(|error| Refusal::Unforeseen(error.to_string()))
 }
 
-fn refusal(error: RestoreStateError) -> Refusal {
+pub(super) fn refusal(error: RestoreStateError) -> Refusal {
     match error {
         RestoreStateError::Saved(RestoreError::Io(error)) => error
             .downcast()

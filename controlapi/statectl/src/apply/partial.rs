@@ -1,7 +1,8 @@
 //! What a document leaves out. The mapping reads a missing field as zero, so only the text can tell.
 
 use serde_json::Value;
-use store_objects::wire::ClusterSpec;
+use store_objects::defaults;
+use store_objects::wire::{ClusterSpec, ServiceSpec};
 
 /// Returns the stored spec of a cluster with the fields that a document names. `wanted` is what was read from its text, `written`.
 pub(super) fn merged(
@@ -41,34 +42,69 @@ fn camel_case(name: &str) -> String {
     letters.filter(|letter| *letter != '_').collect()
 }
 
-/// Returns a warning for each policy of a service whose missing field does not mean the default.
-pub(super) fn surprises(written: &Value) -> Vec<String> {
-    let policies = [
-        (
-            "update",
-            &written["update"],
-            "parallelism",
-            "all tasks are replaced at once; write 1, or 0",
-        ),
-        (
-            "rollback",
-            &written["rollback"],
-            "parallelism",
-            "all tasks are replaced at once; write 1, or 0",
-        ),
-        (
-            "task.restart",
-            &written["task"]["restart"],
-            "condition",
-            "tasks are never restarted; write ANY, or NONE",
-        ),
-    ];
-    let partial = policies
-        .into_iter()
-        .filter(|(_, policy, field, _)| policy.is_object() && policy[field].is_null());
-    partial
-        .map(|(path, _, field, effect)| {
-            format!("spec.{path} has no `{field}`, so {effect} if you mean that")
-        })
-        .collect()
+/// Gives the fields that the policies of a service leave out their defaults. The other fields of a policy have zero as their default.
+pub(super) fn complete_policies(spec: &mut ServiceSpec, written: &Value) {
+    for (name, policy) in [
+        ("update", &mut spec.update),
+        ("rollback", &mut spec.rollback),
+    ] {
+        if let Some(policy) = policy
+            && written[name]["parallelism"].is_null()
+        {
+            policy.parallelism = defaults::update().parallelism;
+        }
+    }
+    if let Some(policy) = spec.task.as_mut().and_then(|task| task.restart.as_mut())
+        && written["task"]["restart"]["condition"].is_null()
+    {
+        policy.condition = defaults::restart().condition;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use store_objects::wire::Service;
+    use store_objects::wire::restart_policy::RestartCondition::{Any, None as Never};
+
+    use super::*;
+    use crate::{files, output};
+
+    fn read(text: &str) -> ServiceSpec {
+        let mut spec = files::yaml(text.as_bytes()).unwrap();
+        complete_policies(&mut spec, &files::yaml(text.as_bytes()).unwrap());
+        spec
+    }
+
+    /// Regression: a delay alone meant "never restart", and "all tasks at once".
+    #[test]
+    fn a_policy_gets_the_defaults_that_it_does_not_override() {
+        for (text, expected) in [
+            (
+                "{task: {restart: {delay: 1s}}, update: {delay: 60s}, rollback: {}}",
+                (Any, 1, 1),
+            ),
+            (
+                "{task: {restart: {condition: NONE}}, update: {parallelism: 0}, rollback: {parallelism: 3}}",
+                (Never, 0, 3),
+            ),
+        ] {
+            let spec = read(text);
+            let condition = spec.task.as_ref().unwrap().restart.unwrap().condition();
+            let [update, rollback] = [spec.update, spec.rollback].map(|it| it.unwrap().parallelism);
+            assert_eq!((condition, update, rollback), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_printed_spec_is_applied_as_it_is() {
+        let spec = read(
+            "{task: {restart: {condition: NONE}}, update: {parallelism: 0}, rollback: {parallelism: 0}}",
+        );
+        for printed in [
+            output::yaml(&spec).unwrap(),
+            output::json_of::<Service>(&spec).unwrap(),
+        ] {
+            assert_eq!(read(&printed), spec, "{printed}");
+        }
+    }
 }

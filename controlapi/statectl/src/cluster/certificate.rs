@@ -11,7 +11,7 @@ use crate::edit::edit;
 use crate::error::Error;
 use crate::kind::present;
 use crate::resolve::resolve;
-use crate::session::Session;
+use crate::session::{Session, make_output_private};
 
 /// Prints a new key with its certificate, and the cluster's root certificate.
 ///
@@ -50,5 +50,6 @@ pub(super) async fn certificate(session: &mut Session<'_>, name: &str) -> Result
     })
     .await?;
     let text = |pem: &[u8]| String::from_utf8_lossy(pem).into_owned();
+    make_output_private();
     session.print(&(key.serialize_pem() + &text(&certificate) + &text(&root)))
 }

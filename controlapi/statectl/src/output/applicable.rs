@@ -1,4 +1,7 @@
-//! File modes in YAML: octal text, as `apply` reads it. JSON keeps the numbers of protobuf's mapping.
+//! Prints objects so that `apply` reads the same specs again.
+//!
+//! A policy states a zero that protobuf's mapping leaves out, if `apply` would give that field another default. In YAML, file modes are
+//! octal text. JSON keeps the numbers of the mapping.
 
 use std::fmt;
 
@@ -13,11 +16,43 @@ pub(super) enum Node {
     Leaf(Value),
 }
 
-/// Returns a value with its file modes in octal.
-pub(super) fn with_octal_modes<T: Serialize + ?Sized>(
-    value: &T,
-) -> Result<Node, serde_json::Error> {
-    serde_json::from_str(&serde_json::to_string(value)?)
+impl Node {
+    /// Returns a value whose policies state their zeros.
+    pub(super) fn of<T: Serialize + ?Sized>(value: &T) -> Result<Self, serde_json::Error> {
+        serde_json::from_str(&serde_json::to_string(value)?)
+    }
+
+    pub(super) fn make_modes_octal(&mut self) {
+        match self {
+            Self::Map(fields) => {
+                for (name, value) in fields {
+                    // Numbers up to 7 are the same in octal and decimal. They may also be values of an enum.
+                    if let Self::Leaf(leaf) = value
+                        && let Some(mode @ 8..) = leaf.as_u64().filter(|_| name == "mode")
+                    {
+                        *leaf = format!("{mode:04o}").into();
+                    }
+                    value.make_modes_octal();
+                }
+            }
+            Self::List(values) => values.iter_mut().for_each(Self::make_modes_octal),
+            Self::Leaf(_) => {}
+        }
+    }
+
+    /// Adds the first field of a policy, if this is the value of a field with such a name.
+    fn state_zero(&mut self, name: &str) {
+        let (field, zero) = match name {
+            "restart" => ("condition", "NONE"),
+            "update" | "rollback" => ("parallelism", "0"),
+            _ => return,
+        };
+        if let Self::Map(fields) = self
+            && fields.iter().all(|(name, _)| name != field)
+        {
+            fields.insert(0, (field.to_owned(), Self::Leaf(zero.into())));
+        }
+    }
 }
 
 impl Serialize for Node {
@@ -77,16 +112,8 @@ impl<'de> Visitor<'de> for NodeVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Node, A::Error> {
         let mut fields = Vec::new();
-        while let Some((name, value)) = map.next_entry::<String, Node>()? {
-            let mode = match &value {
-                Node::Leaf(value) if name == "mode" => value.as_u64(),
-                _ => None,
-            };
-            // Numbers up to 7 are the same in octal and decimal. They may also be values of an enum.
-            let value = match mode.filter(|mode| *mode > 7) {
-                Some(mode) => Node::Leaf(format!("{mode:04o}").into()),
-                None => value,
-            };
+        while let Some((name, mut value)) = map.next_entry::<String, Node>()? {
+            value.state_zero(&name);
             fields.push((name, value));
         }
         Ok(Node::Map(fields))

@@ -9,6 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use control_rpc::text;
 use serde_json::{Value, json};
+use store_objects::image::{DEFAULT_REGISTRY, have_same_registry, split_registry};
 use store_objects::wire::ServiceSpec;
 
 use super::spec::container;
@@ -17,7 +18,7 @@ use crate::session::Session;
 use crate::task::image;
 
 /// The name under which Docker stores the credentials for images without a registry.
-const DEFAULT_REGISTRY: &str = "https://index.docker.io/v1/";
+const DEFAULT_LOGIN: &str = "https://index.docker.io/v1/";
 
 /// The flag, and the credentials once they are read.
 #[derive(Debug, clap::Args)]
@@ -26,7 +27,14 @@ pub(super) struct RegistryAuth {
     #[arg(long)]
     with_registry_auth: bool,
     #[arg(skip)]
-    credentials: Option<String>,
+    credentials: Option<Credentials>,
+}
+
+#[derive(Debug)]
+struct Credentials {
+    /// The image for which they were read.
+    image: String,
+    encoded: String,
 }
 
 impl RegistryAuth {
@@ -57,30 +65,35 @@ impl RegistryAuth {
             path: path.display().to_string(),
             source,
         })?;
-        self.credentials = found.map(|credentials| URL_SAFE.encode(credentials.to_string()));
+        self.credentials = found.map(|credentials| Credentials {
+            image: image.clone(),
+            encoded: URL_SAFE.encode(credentials.to_string()),
+        });
         if self.credentials.is_none() {
             session.note(&format!("warning: {} has no credentials for {registry}; run `docker login` if the image is private", path.display()))?;
         }
         Ok(())
     }
 
+    /// Puts the credentials into a spec that has its final image. After a conflict, that may be another client's image.
     pub(super) fn apply(&self, spec: &mut ServiceSpec) -> Result<(), Error> {
-        if let Some(credentials) = &self.credentials {
+        if let Some(credentials) = &self.credentials
+            && have_same_registry(&credentials.image, &image(spec.task.as_deref()))
+        {
             container(spec.task.get_or_insert_default())?
                 .pull_options
                 .get_or_insert_default()
                 .registry_auth
-                .clone_from(credentials);
+                .clone_from(&credentials.encoded);
         }
         Ok(())
     }
 }
 
 fn registry(image: &str) -> &str {
-    match image.split_once('/') {
-        Some(("docker.io" | "index.docker.io", _)) => DEFAULT_REGISTRY,
-        Some((host, _)) if host.contains(['.', ':']) || host == "localhost" => host,
-        _ => DEFAULT_REGISTRY,
+    match split_registry(image).0 {
+        DEFAULT_REGISTRY => DEFAULT_LOGIN,
+        host => host,
     }
 }
 
@@ -154,12 +167,13 @@ mod tests {
     #[test]
     fn an_image_gets_only_the_credentials_of_its_registry() {
         let entry = |pair| json!({"auth": STANDARD.encode(pair)});
-        let config = json!({"auths": {DEFAULT_REGISTRY: entry("a:default"), "https://r.example:5000/v2": entry("b:o:wn")}});
+        let config = json!({"auths": {DEFAULT_LOGIN: entry("a:default"), "https://r.example:5000/v2": entry("b:o:wn")}});
         for (image, password) in [
             ("nginx:1.27", Some("default")),
             ("team/app", Some("default")),
             ("r.example:5000/app", Some("o:wn")),
             ("r.example/app", None),
+            ("HOST/app", None),
         ] {
             let found = find(&config, registry(image)).unwrap().unwrap_or_default();
             assert_eq!(found["password"].as_str(), password, "{image}");

@@ -49,6 +49,9 @@ impl Update {
         let edited = edit(&mut session.client, service, self.if_version, change).await?;
         let service = edited.object().clone();
         session.print_edited(edited)?;
+        if let Some(warning) = control_rpc::warnings::of_credentials(&wanted, &service) {
+            session.note(&format!("warning: {warning}"))?;
+        }
         after_change(session, &service, Goal::Spec, self.detach).await
     }
 
@@ -58,8 +61,8 @@ impl Update {
             let task = spec.task.get_or_insert_default();
             task.force_update = task.force_update.wrapping_add(1);
         }
-        self.registry_auth.apply(spec)?;
-        self.flags.apply(spec, references)
+        self.flags.apply(spec, references)?;
+        self.registry_auth.apply(spec)
     }
 }
 

@@ -1,6 +1,5 @@
 //! What commands do, what they print, and how they end.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixListener;
@@ -148,35 +147,24 @@ fn filters_select_matching_objects() {
 
 #[test]
 #[ignore = "needs both programs: cargo xtask ci ignored"]
-fn the_beginning_of_an_id_is_enough_if_it_is_the_only_one() {
+fn the_beginning_of_an_id_needs_six_characters() {
     let terminal = Terminal::open();
-    // IDs start with one of 36 characters, so at least two of 37 IDs share the first one.
-    let ids: BTreeMap<String, String> = (0..37)
-        .map(|number| {
-            (
-                terminal.ok(&format!("service create --name s{number} --image nginx")),
-                format!("s{number}"),
-            )
-        })
-        .map(|(id, name)| (id.trim_end().to_owned(), name))
-        .collect();
-    let same = ids
-        .keys()
-        .zip(ids.keys().skip(1))
-        .find(|(one, two)| one[..1] == two[..1]);
-    let (one, two) = same.expect("two begin alike");
-
-    let (code, error) = terminal.fails(&format!("service inspect {}", &one[..1]));
-    assert_eq!(code, 4);
-    for id in [one, two] {
+    let id = terminal.ok("service create --name billing nginx");
+    let secret = terminal.run_with("secret create bank -", "x").out;
+    for words in [
+        format!("service rm {id:.5}"),
+        format!("service create --secret {secret:.5} nginx"),
+    ] {
+        let (code, error) = terminal.fails(&words);
         assert!(
-            error.contains(&format!("\n  {id}  {}\n", ids[id])),
+            code == 4 && error.contains("at least 6 characters"),
             "{error}"
         );
     }
-    assert!(error.ends_with("hint: use the full ID\n"), "{error}");
-    let name = terminal.ok(&format!("service inspect {} -o name", &one[..24]));
-    assert_eq!(name.trim_end(), ids[one]);
+    assert_eq!(
+        terminal.ok(&format!("service inspect {id:.6} -o name")),
+        "billing\n"
+    );
 }
 
 #[test]
@@ -349,7 +337,7 @@ fn the_cluster_changes_and_makes_new_tokens() {
     let command = terminal.ok("cluster join-token manager");
     let manager = after["manager"].as_str().unwrap();
     assert!(
-        command.contains(&format!("--token {manager} ")),
+        command.contains(&format!("STATED_TOKEN={manager} stated ")),
         "{command}"
     );
 

@@ -57,11 +57,10 @@ fn flags_start_from_dockers_defaults_and_take_its_values() {
         "mode=400 is octal here",
     );
     let partial = plain.replace("replicated:", "update: {delay: 2s}, replicated:");
-    assert!(
-        cluster
-            .run_with("apply -f -", &partial)
-            .err
-            .contains("all tasks are replaced at once")
+    assert_eq!(cluster.run_with("apply -f -", &partial).code, 0);
+    assert_eq!(
+        cluster.json("service inspect web")["spec"]["update"]["parallelism"],
+        "1"
     );
 }
 
@@ -159,9 +158,9 @@ fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
             });
         }
     });
-    cluster.shows(
+    cluster.ends_with(
         "service update -d --constraint-add node.name==a web",
-        "warning: web: no node can meet the constraint `node.name==a`",
+        "no node can meet the constraint `node.name==a`",
     );
     cluster.shows("network inspect tiny", "1 of 1 used");
 }
@@ -348,6 +347,21 @@ fn registry_credentials_are_kept_but_never_shown() {
             "{shown}"
         );
     }
+    // Regression: without a login for the new registry, the credentials of the old one went there.
+    assert_eq!(
+        with_auth("service update --with-registry-auth --image other.example/app web")
+            .ended()
+            .0,
+        0
+    );
+    let spec = &terminal.json("service inspect web")["spec"];
+    assert_eq!(
+        spec["task"]["container"],
+        json!({"image": "other.example/app"})
+    );
+    terminal.ok("service rollback web");
+    let warned = terminal.run("service update --image app web").err;
+    assert!(warned.contains("has lost its credentials"), "{warned}");
 }
 
 #[test]
@@ -432,7 +446,7 @@ fn an_engine_becomes_a_manager_only_by_pairing() {
     );
     cluster.shows(
         "cluster join-token manager",
-        &format!("stated --join {address} --token SWMTKN"),
+        &format!(" stated --join {address} --listen-remote"),
     );
     cluster.ends_with("node promote a", "only a `stated` can be a manager");
 

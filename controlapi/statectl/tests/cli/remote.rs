@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use control_testing::{Stated, until_blocking};
+use control_testing::Stated;
 
 use crate::statectl::Terminal;
 
@@ -20,10 +20,10 @@ fn operator(terminal: &Terminal, name: &str) -> String {
     format!("--host tcp://{address} --certificate {}", path.display())
 }
 
-/// Regression: a restore silently undid revocations, and hid the operators that were newer than the backup.
+/// Regression: a restore undid revocations, demotions and rotations, and hid the operators that were newer than the backup.
 #[test]
 #[ignore = "needs both programs: cargo xtask ci ignored"]
-fn a_restore_names_the_certificates_that_it_leaves_valid_and_its_advice_revokes_them() {
+fn a_restore_keeps_the_present_access() {
     let terminal = with_remote_port();
     let file = terminal.directory.path().join("saved");
     let restore = || terminal.run(&format!("restore --yes {}", file.display()));
@@ -36,24 +36,33 @@ fn a_restore_names_the_certificates_that_it_leaves_valid_and_its_advice_revokes_
         "{unchanged:?}"
     );
 
-    let id = terminal.ok("node rm older");
-    let newer = operator(&terminal, "newer");
+    terminal.ok("node rm older");
+    let [newer, demoted] = ["newer", "demoted"].map(|name| operator(&terminal, name));
+    terminal.ok("node demote demoted");
+    terminal.ok("cluster rotate-token manager");
+    terminal.ok("cluster update --autolock true");
+    terminal.run_with("config create later -", "1");
+    let keys = || {
+        ["join-token manager -q", "unlock-key -q"].map(|it| terminal.ok(&format!("cluster {it}")))
+    };
+    let before = keys();
     let foreseen = terminal
         .run(&format!("restore --dry-run {}", file.display()))
         .err;
-    let warnings = restore().err;
-    assert!(
-        foreseen.lines().skip(1).eq(warnings.lines().skip(1)),
-        "{foreseen}"
+    for output in [foreseen, restore().err] {
+        let warnings: Vec<_> = output.lines().skip(1).collect();
+        assert_eq!(
+            warnings,
+            ["warning: the restore removes these configs: later"]
+        );
+    }
+    assert_eq!(
+        [&older, &newer, &demoted].map(|it| works(it)),
+        [false, true, false]
     );
-    assert!(warnings.contains(&format!("node rm`: {id}")), "{warnings}");
-    assert!(warnings.contains("rotate-root`: newer\n"), "{warnings}");
-    assert!(works(&older) && works(&newer));
-
-    terminal.ok(&format!("node rm {}", id.trim()));
-    assert!(!works(&older));
-    assert_eq!(terminal.run("cluster rotate-root").code, 0);
-    until_blocking("the old root is gone", || !works(&newer));
+    assert_eq!(keys(), before);
+    terminal.ok("node rm newer");
+    assert!(!works(&newer));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::process::Command;
 use control_testing::{Need, Stated, skip};
 use serde_json::json;
 
-use crate::statectl::Terminal;
+use crate::statectl::{Terminal, statectl};
 
 #[test]
 #[ignore = "needs both programs: cargo xtask ci ignored"]
@@ -16,7 +16,7 @@ fn a_saved_state_can_be_restored() {
     let file = terminal.directory.path().join("saved");
     let name = file.to_str().unwrap();
     terminal.run_with("config create before -", "1");
-    fs::write(&file, "an older file").unwrap();
+    terminal.ok(&format!("save {name}"));
 
     let saved = terminal.run(&format!("save {name}"));
     assert_eq!((saved.code, &*saved.out), (0, ""), "{}", saved.err);
@@ -140,12 +140,10 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
             .1
             .contains("SWMKEY")
     );
-    assert!(
-        terminal
-            .run(&format!("save {dir}/plain"))
-            .err
-            .contains("in the clear")
-    );
+    let (code, refusal) = terminal.fails(&format!("save {dir}/plain"));
+    assert!(code == 2 && refusal.contains("--recipient"), "{refusal}");
+    assert!(!terminal.directory.path().join("plain").exists());
+    terminal.ok(&format!("save --plain {dir}/plain"));
 
     let Ok(identity) = Command::new("age-keygen").output() else {
         return skip(Need::AGE);
@@ -166,12 +164,81 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
             .contains("--identity")
     );
     terminal.ok(&format!("restore --dry-run -i {dir}/identity {dir}/sealed"));
-    terminal.ok("cluster rotate-unlock-key");
-    let restored = terminal
-        .run(&format!("restore -y -i {dir}/identity {dir}/sealed"))
-        .err;
+
+    // A nightly job keeps one earlier file, which it cannot read.
+    for _ in 0..3 {
+        let former = fs::read(format!("{dir}/sealed")).unwrap();
+        terminal.ok(&format!("save -r {public} {dir}/sealed"));
+        assert_eq!(fs::read(format!("{dir}/sealed.previous")).unwrap(), former);
+    }
+    assert_eq!(files_like(&terminal, "sealed"), 2);
+
+    let rotated = terminal.ok("cluster rotate-unlock-key");
+    let restore = format!("restore -y -i {dir}/identity {dir}/sealed");
+    let restored = terminal.run(&restore);
+    assert!(
+        restored.code == 0 && !restored.err.contains("warning"),
+        "{restored:?}"
+    );
+    assert_eq!(terminal.ok("cluster unlock-key -q"), rotated);
+
+    let other = Terminal::open();
+    let restored = other.run(&restore).err;
     assert!(restored.contains("that of the backup"), "{restored}");
-    assert_eq!(terminal.ok("cluster unlock-key -q"), key);
+    assert_eq!(other.ok("cluster unlock-key -q"), key);
+}
+
+fn files_like(terminal: &Terminal, prefix: &str) -> usize {
+    let entries = fs::read_dir(terminal.directory.path()).unwrap();
+    let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    names.filter(|name| name.starts_with(prefix)).count()
+}
+
+/// Regression: the backup of an outdated or an empty server replaced the only good one.
+#[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
+fn a_worse_backup_replaces_no_better_one() {
+    let (terminal, empty) = (Terminal::open(), Terminal::open());
+    let file = terminal.directory.path().join("saved");
+    let save = format!("save {}", file.display());
+    fs::write(&file, "notes").unwrap();
+    assert!(terminal.fails(&save).1.contains("is no backup"));
+    fs::remove_file(&file).unwrap();
+
+    terminal.ok(&save);
+    let good = fs::read(&file).unwrap();
+    let note = empty.run(&save).err;
+    let kept = note
+        .lines()
+        .find_map(|it| it.strip_prefix("kept the former file as "));
+    assert_eq!(fs::read(kept.expect(&note)).unwrap(), good);
+    empty.ok(&save);
+    assert_eq!(files_like(&terminal, "saved"), 2);
+}
+
+#[test]
+#[ignore = "needs both programs: cargo xtask ci ignored"]
+fn a_redirection_of_keys_is_private() {
+    let terminal = Terminal::open();
+    let path = terminal.directory.path().join("out");
+    for words in ["save -", "cluster certificate ada"] {
+        let file = fs::File::create(&path).unwrap();
+        file.set_permissions(fs::Permissions::from_mode(0o644))
+            .unwrap();
+        let mut command = statectl(terminal.server.socket());
+        assert!(
+            command
+                .args(words.split(' '))
+                .stdout(file)
+                .status()
+                .unwrap()
+                .success()
+        );
+        assert_eq!(
+            fs::metadata(&path).unwrap().permissions().mode() & 0o777,
+            0o600
+        );
+    }
 }
 
 #[test]

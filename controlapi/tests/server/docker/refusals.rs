@@ -1,7 +1,7 @@
 //! A request that is refused changes nothing, also if it concerns both nodes of a machine.
 
 use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::docker::{Api, fake_engine, service};
+use control_testing::docker::{Api, Server, fake_engine, service};
 use control_testing::managers::{Host, Manager, are_complete, tokens};
 use control_testing::until;
 use control_testing::worker::{Worker, certify, connect};
@@ -175,4 +175,55 @@ async fn a_refused_request_changes_nothing() {
     api.update(&machine, |spec| spec["Role"] = "worker".into());
     assert_eq!(api.send(&format!("DELETE {machine}?force=1"), "").0, 200);
     assert_eq!(first.nodes().await.unwrap().len(), 3);
+}
+
+/// Regression: `service rm db` removed the service whose ID began with `db`.
+#[tokio::test]
+async fn a_prefix_of_an_id_needs_six_characters() {
+    let server = Server::manager().await;
+    let api = &server.api;
+    for (kind, spec) in [
+        ("services", service("billing")),
+        ("secrets", json!({ "Name": "billing", "Data": "eA==" })),
+        ("configs", json!({ "Name": "billing", "Data": "eA==" })),
+        (
+            "networks",
+            json!({ "Name": "billing", "Driver": "overlay" }),
+        ),
+    ] {
+        let created = api.post(&format!("/{kind}/create"), &spec);
+        let id = created["ID"].as_str().or(created["Id"].as_str()).unwrap();
+        let (status, answer) = api.send(&format!("DELETE /{kind}/{id:.5}"), "");
+        assert!(
+            status == 404 && answer.to_string().contains("at least 6 characters"),
+            "{answer}"
+        );
+        let (status, answer) = api.send(&format!("DELETE /{kind}/{id:.6}"), "");
+        assert!(status < 300, "{answer}");
+    }
+}
+
+/// Regression: a typing error in a constraint stopped every task of a global service.
+#[tokio::test]
+async fn an_update_adds_no_constraint_that_no_node_can_meet() {
+    let server = Server::manager().await;
+    let api = &server.api;
+    let mut spec = service("agent");
+    spec["TaskTemplate"]["Placement"] = json!({ "Constraints": ["node.label.disk==ssd"] });
+    api.post("/services/create", &spec);
+    api.update("/services/agent", |spec| {
+        spec["Labels"] = json!({ "a": "b" });
+    });
+    let stored = api.get("/services/agent");
+    spec["TaskTemplate"]["Placement"] = json!({ "Constraints": ["node.label.disk==nvme"] });
+    let call = format!(
+        "POST /services/agent/update?version={}",
+        stored["Version"]["Index"]
+    );
+    let (status, answer) = api.send(&call, &spec.to_string());
+    assert!(
+        status == 400 && answer.to_string().contains("node.labels.NAME"),
+        "{answer}"
+    );
+    assert_eq!(api.get("/services/agent")["Spec"], stored["Spec"]);
 }

@@ -324,8 +324,7 @@ async fn a_follower_forwards_writes_and_hides_secrets() {
         "127.0.0.1:0",
         "--join",
         leader.stated.remote(),
-        "--token",
-        token.as_str().unwrap(),
+        &control_testing::with_token(token.as_str().unwrap()),
     ]);
     let api = &follower.api;
     until("it is a manager", async || {

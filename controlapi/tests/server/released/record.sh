@@ -40,7 +40,7 @@ kill $! && wait
 start 1 --listen-remote 127.0.0.1:0
 first=$(statectl node ls -q)
 token=$(statectl cluster ls -o json | sed -n 's/.*"manager": "\(.*\)".*/\1/p')
-for n in 2 3; do start $n --listen-remote 127.0.0.1:0 --join "$(sed -n 's/^nodes join at: //p' 1.out)" --token "$token"; done
+for n in 2 3; do STATED_TOKEN=$token start $n --listen-remote 127.0.0.1:0 --join "$(sed -n 's/^nodes join at: //p' 1.out)"; done
 printf x | statectl config create replicated -
 keep three 1 2 3
 

@@ -49,6 +49,7 @@ impl Change {
         if self.rollback == i32::from(Rollback::Previous) {
             self.roll_back(state, &mut service)?;
         } else {
+            control_rules::added_constraints(&self.spec, stored.spec.as_deref().unwrap_or(&empty))?;
             let spec = credentials::restored(&self.spec, stored)?;
             update_spec_at(state, &mut service, &spec, self.seen, self.now);
             drop_previous_if_full(&mut service, bytes_max)?;

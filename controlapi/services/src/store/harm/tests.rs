@@ -1,22 +1,24 @@
-//! Tests the warnings of a restore on pairs of states.
+//! Tests what a restore keeps, and its warnings, on pairs of states.
 
 use std::time::SystemTime;
 
-use control_authority::{Issuer, new_root, rotated, signing_request};
+use control_authority::{Issuer, rotated, signing_request};
 use control_core::Control;
-use control_core::plumbing::remove_node;
+use control_core::plumbing::{new_key, remove_node};
 use controlapi_manager::bootstrap::bootstrap;
 use proposer::Loopback;
+use proposer::testing::{Random, for_each_seed};
 use store_core::Store;
 use store_objects::IdSource;
 use store_objects::pairing::PROGRAM;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
-    self, Annotations, EncryptionKey, NetworkAttachment, NetworkAttachmentSpec, NodeSpec,
-    SecretSpec, ServiceSpec, Shared, TaskSpec, TaskState, TaskStatus, UpdateClusterRequest,
+    self, Annotations, Cluster, EncryptionKey, NetworkAttachmentSpec, NodeSpec, SecretSpec,
+    ServiceSpec, Shared, TaskSpec, TaskState, TaskStatus, UpdateClusterRequest,
 };
 
 use super::*;
+use crate::store::restore::amend;
 
 struct Swarm(Store<Orchestration>);
 
@@ -53,7 +55,7 @@ impl Swarm {
                 certificate: text.unwrap(),
                 ..wire::Certificate::default()
             })),
-            attachments: vec![NetworkAttachment::default()],
+            description: Some(Shared::default()),
             ..Node::default()
         });
     }
@@ -130,6 +132,41 @@ impl Swarm {
         let mut cluster = self.cluster();
         cluster.root_ca = rotated(cluster.root_ca.as_ref().unwrap(), false);
         self.put(&cluster);
+    }
+
+    /// Turns autolock on, or rotates its key.
+    fn lock(&self) {
+        let mut cluster = self.cluster();
+        cluster.unlock_keys = vec![new_key()];
+        let spec = cluster.spec.as_mut().unwrap();
+        spec.encryption_config
+            .get_or_insert_default()
+            .auto_lock_managers = true;
+        self.put(&cluster);
+    }
+
+    fn save(&self) -> Vec<u8> {
+        let mut saved = Vec::new();
+        self.0.save(&mut saved).unwrap();
+        saved
+    }
+
+    fn restore(&self, saved: &[u8]) {
+        self.0.restore_amended(saved, &amend).unwrap();
+    }
+
+    /// Returns all that decides who has access, for the nodes with these numbers.
+    fn access(&self, nodes: &[u32]) -> impl PartialEq + std::fmt::Debug + use<> {
+        let (view, cluster) = (self.0.view(), self.cluster());
+        let rights = |number: &u32| {
+            let id = format!("n{number}");
+            let (node, is_revoked) = (view.get::<Node>(Id::new(&id)), is_revoked(&view, &id));
+            assert!(!is_revoked || node.is_none(), "{id} is back");
+            let manager = node.filter(|node| is_manager_process(node));
+            (is_revoked, manager.map(|node| is_to_be_worker(node)))
+        };
+        let rights: Vec<_> = nodes.iter().map(rights).collect();
+        (cluster.root_ca, cluster.unlock_keys, cluster.spec, rights)
     }
 
     /// Checks that each warning contains the expected words, and ends with the expected names.
@@ -222,66 +259,68 @@ fn the_nodes_and_services_that_start_are_named() {
     );
 }
 
-/// Regression: the cluster's own backup from before two rotations locked all engines out, without a warning.
-#[tokio::test]
-async fn an_earlier_root_names_the_engines_that_it_locks_out() {
-    let swarm = Swarm::new();
+#[test]
+fn the_backup_of_another_cluster_brings_its_root_but_leaves_autolock_on() {
+    let (swarm, other) = (Swarm::new(), Swarm::new());
     swarm.engine("w1");
-    let saved = swarm.0.view();
-    let first = [("join tokens", ""), ("has another root", "")];
-    swarm.rotate_root("w1").await;
-    swarm.warns(
-        &saved,
-        &[first[0], first[1], ("only if they are connected", "w1")],
-    );
-    swarm.rotate_root("w1").await;
-    swarm.warns(
-        &saved,
-        &[first[0], first[1], ("locks these engines out", "w1")],
-    );
-    let foreign = [
+    swarm.manager("m1", NodeRole::Manager);
+    other.manager("m1", NodeRole::Worker);
+    swarm.lock();
+    let expected = [
         ("removes these nodes", "w1"),
-        first[0],
+        ("stop being managers", "m1"),
+        ("join tokens", ""),
         ("of another cluster", ""),
     ];
-    swarm.warns(&Swarm::new().0.view(), &foreign);
+    swarm.warns(&other.0.view(), &expected);
+    let before = swarm.cluster();
+    swarm.restore(&other.save());
+    assert_eq!(swarm.cluster().root_ca, other.cluster().root_ca);
+    assert_eq!(swarm.cluster().unlock_keys, before.unlock_keys);
 }
 
+/// Regression: a restore revived revoked certificates and rotated tokens, and ended autolock.
 #[test]
-fn changes_of_managers_certificates_and_keys_are_named() {
-    let swarm = Swarm::new();
-    swarm.manager("promoted", NodeRole::Worker);
-    swarm.manager("demoted", NodeRole::Manager);
-    swarm.engine("removed");
-    swarm.engine("kept");
-    let saved = swarm.0.view();
-
-    swarm.manager("promoted", NodeRole::Manager);
-    swarm.manager("demoted", NodeRole::Worker);
-    swarm.manager("joined", NodeRole::Manager);
-    swarm.manager("joined-and-demoted", NodeRole::Worker);
-    swarm.engine("passing");
-    for id in ["removed", "passing"] {
-        let removed = swarm
-            .0
-            .update(|tx| remove_node(tx, id, true, tx.now().into()));
-        removed.unwrap();
-    }
-    let mut cluster = swarm.cluster();
-    cluster.root_ca.as_mut().unwrap().join_tokens = new_root(false).join_tokens;
-    cluster
-        .network_bootstrap_keys
-        .fill(EncryptionKey::default());
-    swarm.put(&cluster);
-    let expected = [
-        ("stop being managers", "promoted"),
-        ("become managers again", "demoted"),
-        ("join tokens", ""),
-        ("work again", "removed"),
-        ("rotate-root", "joined-and-demoted passing"),
-        ("network keys", "kept"),
-    ];
-    swarm.warns(&saved, &expected);
+fn no_restore_of_its_own_backups_changes_the_access_to_a_cluster() {
+    let command = "cargo test --workspace --lib no_restore_of_its_own";
+    for_each_seed(command, 10, |seed| {
+        let (random, swarm) = (&mut Random::new(seed), Swarm::new());
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap();
+        let mut backups = vec![swarm.save()];
+        // Each was added once, and may have been removed.
+        let mut nodes = Vec::new();
+        for step in 0..40 {
+            let known = random.pick(&nodes).map(|step| format!("n{step}"));
+            let known = known.filter(|id| swarm.0.view().get::<Node>(Id::new(id)).is_some());
+            match (random.below(9), known) {
+                (0, _) => backups.push(swarm.save()),
+                (1, _) => swarm.lock(),
+                (2, _) => runtime.block_on(swarm.rotate_root("rotated")),
+                (3, Some(id)) => {
+                    let removed = swarm
+                        .0
+                        .update(|tx| remove_node(tx, &id, true, tx.now().into()));
+                    removed.unwrap();
+                }
+                (4, Some(id)) => swarm.manager(&id, NodeRole::Worker),
+                (3..7, _) => {
+                    nodes.push(step);
+                    if random.one_in(2) {
+                        swarm.engine(&format!("n{step}"));
+                    } else {
+                        swarm.manager(&format!("n{step}"), NodeRole::Manager);
+                    }
+                }
+                _ => {
+                    let before = swarm.access(&nodes);
+                    swarm.restore(&backups[random.below(backups.len())]);
+                    assert_eq!(swarm.access(&nodes), before, "step {step}");
+                }
+            }
+        }
+    });
 }
 
 #[test]

@@ -94,7 +94,8 @@ pub struct Options {
     /// Needs an empty state directory, and the token that `statectl cluster join-token manager` prints: set the variable `STATED_TOKEN`, or
     /// `token` in the configuration file.
     ///
-    /// The same command line restarts the server, even without the token: a member only looks for the others at this address, too. So if all managers have new addresses, restart all but one with `--join` and the new address of that one.
+    /// The same command line restarts the server, even without the token: a member only looks for the others at this address, too. So if
+    /// all managers have new addresses, restart all but one with `--join` and the new address of that one.
     #[arg(long, env = "STATED_JOIN", value_name = "HOST:PORT")]
     pub join: Option<String>,
 

@@ -140,7 +140,14 @@ impl Apply {
                 }
             }
             let title = format!("{kind}/{}", printable(&name));
-            match Box::pin(spec.apply(&mut linker, name)).await {
+            let mut warning = None;
+            let applied = Box::pin(spec.apply(&mut linker, name, &mut warning)).await;
+            if let Some(warning) = warning {
+                session.note(&format!(
+                    "warning: {place}: {warning}. Remove `pullOptions` from the file"
+                ))?;
+            }
+            match applied {
                 Ok(outcome) => reports.push(session.report(title, outcome)?),
                 Err(error) => {
                     let is_server_gone = error.exit() == Exit::Unreachable;
@@ -322,8 +329,13 @@ impl Spec {
         (kind, name.unwrap_or_default())
     }
 
-    /// Creates or updates the object with this name.
-    async fn apply(self, linker: &mut Linker, name: String) -> Result<Outcome, Error> {
+    /// Creates or updates the object with this name. Sets `warning` if a service loses its registry credentials.
+    async fn apply(
+        self,
+        linker: &mut Linker,
+        name: String,
+        warning: &mut Option<&'static str>,
+    ) -> Result<Outcome, Error> {
         let client = &mut linker.client;
         match self {
             Self::Service(mut spec) => {
@@ -332,7 +344,7 @@ impl Spec {
                     return Err(Error::NotFound { noun, reference });
                 }
                 let client = &mut linker.client;
-                Box::pin(apply_service(client, &name, *spec)).await
+                Box::pin(apply_service(client, &name, *spec, warning)).await
             }
             Self::Config(spec) => create_or_update::<Config>(client, &name, spec).await,
             Self::Volume(spec) => create_or_update::<Volume>(client, &name, spec).await,
@@ -407,6 +419,7 @@ async fn apply_service(
     client: &mut Client,
     name: &str,
     spec: ServiceSpec,
+    warning: &mut Option<&'static str>,
 ) -> Result<Outcome, Error> {
     let Some(service) = existing::<Service>(client, name).await? else {
         return create::<Service>(client, spec).await;
@@ -419,7 +432,9 @@ async fn apply_service(
         }
         Ok(())
     };
-    Ok(edit(client, service, None, replace).await?.into())
+    let edited = edit(client, service, None, replace).await?;
+    *warning = control_rpc::warnings::of_credentials(&spec, edited.object());
+    Ok(edited.into())
 }
 
 /// Networks cannot be updated.

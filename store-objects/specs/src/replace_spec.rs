@@ -3,10 +3,10 @@
 use std::time::SystemTime;
 
 use store_core::Read;
-use store_objects::Orchestration;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{ReplicatedService, Service, ServiceSpec, Shared, UpdateStatus, Version};
+use store_objects::{Id, Orchestration, task};
 
 use crate::equivalence::{has_same_policies, is_same_endpoint, is_same_placement, is_same_task};
 use crate::outdated::has_outdated_tasks;
@@ -35,6 +35,8 @@ enum Difference {
 ///   spec stays. It also stays if the request replaces no task, and the update is still under way.
 /// - An update or rollback that is under way continues. It begins anew if the new spec replaces its tasks, or if it has failed in a slot
 ///   that still has its old task.
+/// - A new release of a global service always begins an update. The control loops could not tell that later, if the request excludes the
+///   nodes of all old tasks, or these nodes are away.
 /// - Scaling and new labels leave a paused update paused, if tasks with an earlier spec remain. Every other request resumes it.
 pub fn update_spec_at(
     state: &impl Read<Schema = Orchestration>,
@@ -55,6 +57,9 @@ pub fn update_spec_at(
         && matches!(change, Some(Difference::Policies | Difference::Placement))
         && release.has_left_a_slot_behind();
     set_status(service, spec, is_behind);
+    if change == Some(Difference::Tasks) && is_deployed_globally(state, service) {
+        resume(service, false);
+    }
     set_spec(service, spec, version, is_good);
     review_pause(state, service, if is_scaled { "scaled" } else { "changed" });
 }
@@ -88,6 +93,13 @@ pub fn replace_spec(service: &mut Service, spec: &Shared<ServiceSpec>, version: 
 #[deprecated(since = "0.2.7", note = "use `update_spec_at`")]
 pub fn end_needless_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service) {
     review_pause(state, service, "scaled");
+}
+
+/// Whether a service is global, and has had a task.
+fn is_deployed_globally(state: &impl Read<Schema = Orchestration>, service: &Service) -> bool {
+    let mut tasks = state.find(task::BY_SERVICE.eq(Id::new(&service.id)));
+    let mode = service.spec.as_ref().and_then(|spec| spec.mode);
+    matches!(mode, Some(Mode::Global(_))) && tasks.next().is_some()
 }
 
 fn update_state(service: &Service) -> UpdateState {

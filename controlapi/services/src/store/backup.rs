@@ -2,6 +2,7 @@
 //!
 //! It is a service of its own, because an earlier release would ignore an option of `Restore`, and replace the state.
 
+use std::cell::Cell;
 use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,10 +47,14 @@ impl BackupService {
         };
         let store = self.store.clone();
         off_thread(move || {
-            let restored = store.preview_amended(&now, &saved, &amend);
+            let unused = Cell::default();
+            let restored = store.preview_amended(&now, &saved, &amend(&unused));
             let restored = restored.map_err(refusal)?;
-            let mut warnings = harm::warnings(&now, &restored);
-            let more = harm::of_autolock(&now, &restored).into_iter().chain(doubt);
+            let mut warnings = [harm::warnings(&now, &restored), unused.take()].concat();
+            let more = harm::of_autolock(&now, &restored)
+                .into_iter()
+                .chain(harm::of_other_leader(&now))
+                .chain(doubt);
             warnings.extend(more.map(str::to_owned));
             Ok(warnings)
         })

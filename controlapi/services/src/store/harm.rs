@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 use control_core::plumbing::{RECORD_PREFIX, cluster_object, is_revoked, is_to_be_worker};
 use controlapi_manager::autolock::Setting;
 use orchestrator::is_attachment;
-use store_core::{Kind, Object, Query, Read as _, Snapshot};
-use store_objects::pairing::is_manager_process;
+use store_core::{Kind, Object, Query, Read, Snapshot};
+use store_objects::pairing::{PROGRAM, is_manager_process};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{
     Config, Extension, Network, Node, NodeRole, NodeSpec, Resource, Secret, Service, Task, Volume,
 };
-use store_objects::{Annotated, FoldedName, Id, Orchestration, network, task};
+use store_objects::{Annotated, FoldedName, Id, Orchestration, network, node, task};
 
 /// Maximum size of the names in one warning, in bytes: more than a thousand IDs. All warnings together stay below 1 MiB.
 const NAMES_BYTES_MAX: usize = 32 << 10;
@@ -63,6 +63,42 @@ pub(super) fn of_autolock(now: &State, saved: &State) -> Option<&'static str> {
         [Setting::On(_), _] => Some("the restore turns autolock off"),
         _ => None,
     }
+}
+
+/// Returns the warnings about the access that a backup of this cluster has, and does not bring back. The backup may be the newer state.
+pub(super) fn of_unused_access(
+    now: &impl Read<Schema = Orchestration>,
+    backup: &impl Read<Schema = Orchestration>,
+) -> Vec<String> {
+    let (Ok(now), Ok(backup)) = (cluster_object(now), cluster_object(backup)) else {
+        return Vec::new();
+    };
+    let [root, saved_root] = [now, backup].map(|it| it.root_ca.as_ref().map(|root| &root.ca_cert));
+    let is_unlocked = Setting::of(now) == Setting::Off && Setting::of(backup) != Setting::Off;
+    let warnings = [
+        (
+            root != saved_root,
+            "the cluster keeps its root certificate, although the backup has another one; if the engines need that root, restore the backup on a new server",
+        ),
+        (
+            is_unlocked,
+            "autolock stays off, although the backup has it; `statectl cluster update --autolock true` turns it on",
+        ),
+    ];
+    let due = warnings
+        .into_iter()
+        .filter(|(is_due, _)| *is_due && now.id == backup.id);
+    due.map(|(_, text)| text.to_owned()).collect()
+}
+
+/// Returns the warning of a dry run whose result need not hold for the leader, which carries the restore out.
+pub(super) fn of_other_leader(now: &State) -> Option<&'static str> {
+    let managers = now.find(node::BY_ROLE.eq(&NodeRole::Manager.into()));
+    let mut leaders = managers.filter(|it| it.manager_status.as_ref().is_some_and(|it| it.leader));
+    let engine = leaders.next()?.description.as_ref()?.engine.as_ref()?;
+    (engine.engine_version.strip_prefix(PROGRAM)? != env!("CARGO_PKG_VERSION")).then_some(
+        "the leader runs another release, whose restore may also bring back old join tokens and revoked certificates, or end autolock; finish the upgrade first",
+    )
 }
 
 struct Harm<'a> {

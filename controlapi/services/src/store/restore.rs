@@ -1,5 +1,6 @@
 //! Replaces the state with a saved one that arrives in parts.
 
+use std::cell::Cell;
 use std::io::{self, Read};
 
 use control_core::Refusal;
@@ -27,7 +28,8 @@ pub(super) async fn restore(
     let before = asks_for_warnings(&request).then(|| store.view());
     let parts = Parts::new(request.into_inner()).chain(EndInTerm(Validity::current()));
     off_thread(move || {
-        let version = store.restore_amended(parts, &amend).map_err(refusal)?;
+        let unused = Cell::default();
+        let version = store.restore_amended(parts, &amend(&unused)).map_err(refusal)?;
         let restored = store.view();
         // A program without a server may have saved a state that lacks the objects of a cluster.
         if !is_complete(&restored)
@@ -42,18 +44,21 @@ pub(super) async fn restore(
             version: version.get(),
         });
         if let Some(before) = before {
-            add_warnings(&mut response, &harm::warnings(&before, &restored));
+            add_warnings(&mut response, &[harm::warnings(&before, &restored), unused.take()].concat());
         }
         Ok(response)
     })
     .await?
 }
 
+/// Returns the function that gives a saved state the present access. It leaves its warnings in `warnings`.
 pub(super) fn amend(
-    present: &WriteTx<'_, Orchestration>,
-    saved: &mut WriteTx<'_, Orchestration>,
-) -> Result<(), String> {
-    keep_access(present, saved).map_err(|refusal| refusal.to_string())
+    warnings: &Cell<Vec<String>>,
+) -> impl Fn(&WriteTx<'_, Orchestration>, &mut WriteTx<'_, Orchestration>) -> Result<(), String> {
+    |present, saved| {
+        warnings.set(harm::of_unused_access(present, saved));
+        keep_access(present, saved).map_err(|refusal| refusal.to_string())
+    }
 }
 
 /// Clients must ask, because most of them refuse large headers.

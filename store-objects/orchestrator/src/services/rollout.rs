@@ -81,7 +81,6 @@ impl Rollout {
                     .assessed
                     .iter()
                     .any(|(key, it)| needs_update(target, key, it))
-                    || (is_global && is_untried(slots))
             };
             let (state, message) = match state {
                 UpdateState::RollbackStarted => (state, "rollback resumed"),
@@ -472,22 +471,6 @@ fn needs_update(target: &Target<'_>, key: &SlotKey, slot: &Slot<'_>) -> bool {
         // An earlier release may have completed the update, and an upgrade must not repeat it.
         _ => !target.is_complete() && slot.has_old_task() && target.room(key) == Room::Paused,
     }
-}
-
-/// Whether a request has brought a global service a release that no node has had yet. No old task need be left to replace: the request may
-/// exclude its node, or that node may be away.
-fn is_untried(slots: &Slots<'_>) -> bool {
-    let target = slots.target;
-    let has_release = |task: &&Task| {
-        let specs = task.spec.as_ref().zip(target.spec.task.as_ref());
-        !target.is_outdated(task) || specs.is_some_and(|(a, b)| is_same_task(a, b))
-    };
-    let mut newest = slots
-        .assessed
-        .values()
-        .filter_map(|slot| slot.tasks.last())
-        .peekable();
-    target.service.update_status.is_none() && newest.peek().is_some() && !newest.any(has_release)
 }
 
 /// Whether a slot has a task from before the update that has no room, although its spec is current.

@@ -159,9 +159,9 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a global release begins no update unless an old task is left",
-        file: "store-objects/orchestrator/src/services/rollout.rs",
-        original: "is_global && is_untried(slots)",
-        replacement: "!BUG && is_global && is_untried(slots)",
+        file: "store-objects/specs/src/replace_spec.rs",
+        original: "&& is_deployed_globally(state, service)",
+        replacement: "&& !BUG && is_deployed_globally(state, service)",
     },
     Edit {
         what: "a new task does not wait for a removed one",

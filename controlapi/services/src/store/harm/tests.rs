@@ -1,5 +1,6 @@
 //! Tests what a restore keeps, and its warnings, on pairs of states.
 
+use std::cell::Cell;
 use std::time::SystemTime;
 
 use control_authority::{Issuer, rotated, signing_request};
@@ -10,7 +11,6 @@ use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
 use store_core::Store;
 use store_objects::IdSource;
-use store_objects::pairing::PROGRAM;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
     self, Annotations, Cluster, EncryptionKey, NetworkAttachmentSpec, NodeSpec, SecretSpec,
@@ -151,8 +151,11 @@ impl Swarm {
         saved
     }
 
-    fn restore(&self, saved: &[u8]) {
-        self.0.restore_amended(saved, &amend).unwrap();
+    /// Returns the warnings about the backup's access.
+    fn restore(&self, saved: &[u8]) -> Vec<String> {
+        let warnings = Cell::default();
+        self.0.restore_amended(saved, &amend(&warnings)).unwrap();
+        warnings.take()
     }
 
     /// Returns all that decides who has access, for the nodes with these numbers.
@@ -321,6 +324,38 @@ fn no_restore_of_its_own_backups_changes_the_access_to_a_cluster() {
             }
         }
     });
+}
+
+#[tokio::test]
+async fn a_later_backup_on_a_restored_cluster_names_the_access_that_it_does_not_bring() {
+    let (lost, new) = (Swarm::new(), Swarm::new());
+    assert!(new.restore(&lost.save()).is_empty());
+    lost.rotate_root("w1").await;
+    lost.lock();
+    let [root, autolock] = &new.restore(&lost.save())[..] else {
+        panic!()
+    };
+    assert!(root.contains("on a new server") && autolock.contains("stays off"));
+}
+
+#[test]
+fn a_dry_run_names_a_leader_of_another_release() {
+    let swarm = Swarm::new();
+    swarm.manager("m1", NodeRole::Manager);
+    for (release, is_named) in [("0.2.14", true), (env!("CARGO_PKG_VERSION"), false)] {
+        let lead = |node: &mut Node| {
+            node.set_role(NodeRole::Manager);
+            node.manager_status.get_or_insert_default().leader = true;
+            let engine = node
+                .description
+                .get_or_insert_default()
+                .engine
+                .get_or_insert_default();
+            engine.engine_version = format!("{PROGRAM}{release}");
+        };
+        swarm.0.update(|tx| tx.modify(Id::new("m1"), lead)).unwrap();
+        assert_eq!(of_other_leader(&swarm.0.view()).is_some(), is_named);
+    }
 }
 
 #[test]

@@ -1,10 +1,16 @@
 //! Tasks: read and remove.
 
+use std::sync::Arc;
+
 use control_rules as validate;
 use store_core::Read;
+use store_objects::wire::node_spec::Availability;
+use store_objects::wire::node_status::State;
+use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{
-    GetTaskRequest, GetTaskResponse, ListTasksRequest, ListTasksResponse, RemoveTaskRequest,
-    RemoveTaskResponse, Service, Task, TaskState, list_tasks_request,
+    GetTaskRequest, GetTaskResponse, ListTasksRequest, ListTasksResponse, Node, NodeSpec,
+    NodeStatus, RemoveTaskRequest, RemoveTaskResponse, Service, Task, TaskState,
+    list_tasks_request,
 };
 use store_objects::{FoldedName, Id, Orchestration, task};
 
@@ -101,6 +107,7 @@ fn selected(filters: &list_tasks_request::Filters) -> Listing<'_, Task> {
             !up_to_date
                 || (check.is_current(state, task)
                     && is_of_current_run(state, task)
+                    && !is_left_on_absent_node(state, task)
                     && !pulls_with_old_credentials(state, task))
         })
 }
@@ -112,6 +119,21 @@ fn is_of_current_run(state: &impl Read<Schema = Orchestration>, task: &Task) -> 
     job.is_none_or(|job| {
         job.job_iteration.unwrap_or_default() == task.job_iteration.unwrap_or_default()
     })
+}
+
+/// Whether a task of a global service was stopped on a node that gets no successor, because it is down, drained or removed. Docker's client
+/// waits for a running task on each node that it sees.
+fn is_left_on_absent_node(state: &impl Read<Schema = Orchestration>, task: &Task) -> bool {
+    let is_global = || {
+        let service = state.get::<Service>(Id::new(&task.service_id));
+        let mode = service.and_then(|service| service.spec.as_ref()?.mode);
+        matches!(mode, Some(Mode::Global(_)))
+    };
+    let is_absent = |node: &Arc<Node>| {
+        node.status.as_ref().map(NodeStatus::state) == Some(State::Down)
+            || node.spec.as_ref().map(NodeSpec::availability) == Some(Availability::Drain)
+    };
+    !task::is_wanted(task) && is_global() && state.get(Id::new(&task.node_id)).is_none_or(is_absent)
 }
 
 /// Whether a task has yet to pull its image, with registry credentials that its service no longer has. It is replaced if the pull fails.

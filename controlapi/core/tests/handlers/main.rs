@@ -11,3 +11,4 @@ mod removal;
 mod secrets;
 mod sizes;
 mod stores;
+mod tasks;

@@ -225,6 +225,11 @@ impl Rollout {
             _ => None,
         };
         let role = |slot: &Slot<'_>| target.note(&slot.tasks).map(|(_, note)| note.role);
+        // A record without a judged node counts slots only if an earlier release has begun the update.
+        let is_inherited = |slot: &Slot<'_>| match role(slot) {
+            Some(Role::Outside) => recorded > Some(0),
+            role => role == Some(Role::Inherited),
+        };
         let is_unplaced = |slot: &Slot<'_>| match recorded {
             Some(_) => role(slot) == Some(Role::Unplaced),
             None => had_no_room(target, slot, started_at),
@@ -244,10 +249,7 @@ impl Rollout {
             unplaced: select(&is_unplaced),
             suspects: select(&is_suspect),
             recorded,
-            is_inherited: slots
-                .assessed
-                .values()
-                .any(|it| role(it) == Some(Role::Inherited)),
+            is_inherited: slots.assessed.values().any(is_inherited),
             progress: Progress::new(recorded),
         })
     }
@@ -298,6 +300,10 @@ impl Rollout {
         let verdict = match (content, key) {
             // A node keeps its verdict when it leaves.
             (Content::Empty, SlotKey::Number(_)) | (Content::Outdated, _) => None,
+            // A failure that the node has overcome must not fail the release when a recorded node leaves.
+            (Content::Current(task), _) if part == Part::Outside && observed(task) == RUNNING => {
+                judge(target, self.status.1, &[task])
+            }
             _ => judge(target, self.status.1, &slot.tasks),
         };
         let pace = match (verdict.as_ref().map(|verdict| verdict.delay), content) {

@@ -8,7 +8,7 @@ use store_objects::wire::TaskState::{
 use store_objects::wire::node_spec::Availability::{Active, Drain, Pause};
 use store_objects::wire::update_config::{FailureAction, UpdateOrder};
 use store_objects::wire::update_status::UpdateState::{Completed, RollbackCompleted, Updating};
-use store_objects::wire::{Node, Service, ServiceSpec, UpdateConfig, UpdateStatus};
+use store_objects::wire::{Node, RestartPolicy, Service, ServiceSpec, UpdateConfig, UpdateStatus};
 use store_objects::{Id, defaults, wire};
 
 use crate::support::*;
@@ -536,6 +536,7 @@ fn another_node_stands_in_for_a_slot_that_is_removed() {
     let mut cluster = guarded(&["n1", "n2"], global("web"), |spec| {
         let update = spec.update.as_mut().unwrap();
         (update.max_failure_ratio, update.delay) = (0.5, (60 * SECOND).try_into().ok());
+        spec.task.as_mut().unwrap().restart = Some(RestartPolicy::default());
     });
     cluster.update("web", set_image("v2"));
     cluster.obey();
@@ -550,4 +551,21 @@ fn another_node_stands_in_for_a_slot_that_is_removed() {
     cluster.delete::<Node>("n2");
     wait(&mut cluster);
     assert_eq!(images(&cluster), ["v1", "v1"]);
+}
+
+#[test]
+fn a_failure_that_another_node_has_overcome_fails_no_release_when_the_last_slot_leaves() {
+    let mut cluster = guarded(&["n1"], global("web"), |_| {});
+    cluster.update("web", set_image("v2"));
+    cluster.settle();
+    cluster.create(ready("n2"));
+    cluster.settle();
+    cluster.report(&cluster.wanted("web")[1].id, Rejected);
+    for _ in 0..3 {
+        cluster.obey_except(|task| task.node_id == "n1");
+        cluster.advance(10 * SECOND);
+    }
+    cluster.node("n1", set_availability(Drain));
+    wait(&mut cluster);
+    assert_eq!(cluster.update_status("web").state(), Completed);
 }

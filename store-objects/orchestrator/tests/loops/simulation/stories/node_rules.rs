@@ -49,6 +49,8 @@ pub(super) struct Operator {
     suited: BTreeSet<String>,
     /// The nodes that were usable when the last update began.
     slots: Vec<&'static str>,
+    /// Whether one of those nodes had a task then.
+    had_task: bool,
 }
 
 fn constraints(spec: &ServiceSpec) -> &[String] {
@@ -160,6 +162,7 @@ impl Operator {
             unjudged: BTreeSet::new(),
             suited: BTreeSet::new(),
             slots: Vec::new(),
+            had_task: false,
         }
     }
 
@@ -172,6 +175,10 @@ impl Operator {
         if before.status.started_at != seen.status.started_at {
             self.slots = NODES.into_iter().chain([JOINER]).collect();
             self.slots.retain(|node| seen.is_usable(node, seen.spec()));
+            self.had_task = before
+                .tasks
+                .iter()
+                .any(|it| self.slots.contains(&&*it.node_id));
         }
         self.ran.extend(
             seen.tasks
@@ -241,6 +248,8 @@ impl Operator {
 
     /// Checks one plan of the loops.
     pub(super) fn look(&mut self, cluster: &Cluster) -> Verdict {
+        // A rollback has other slots.
+        let lacks_slot = !self.unjudged.is_empty() && self.lacks_slot(&Seen::new(cluster));
         let before = self.refresh(cluster);
         let seen = &self.seen;
         let is_rolled_back = before.service.previous_spec != seen.service.previous_spec;
@@ -249,8 +258,12 @@ impl Operator {
             seen.require(is_same, "only a request begins an update")?;
         } else if is_rolled_back || [Paused, RollbackPaused].contains(&seen.status.state()) {
             // `global_updates` checks when exactly such a node stands in.
-            let has_failed_outside =
-                self.unjudged.contains(&release(before.spec())) && self.lacks_slot(seen);
+            let runs_there = |it: &Arc<Task>| {
+                it.node_id == JOINER && state(it) == Running && of(it) == release(before.spec())
+            };
+            let has_failed_outside = !before.tasks.iter().any(runs_there)
+                && self.unjudged.contains(&release(before.spec()))
+                && lacks_slot;
             seen.require(
                 self.may_fail(&before) || has_failed_outside,
                 "a missing node is not the release's fault",
@@ -308,8 +321,7 @@ impl Operator {
 
     /// Whether a global update has no slot, or one that is away.
     fn lacks_slot(&self, seen: &Seen) -> bool {
-        self.slots.iter().all(|it| *it == JOINER)
-            || self.slots.iter().any(|it| !seen.is_usable(it, seen.spec()))
+        !self.had_task || self.slots.iter().any(|it| !seen.is_usable(it, seen.spec()))
     }
 
     /// Whether something is wrong with a release: its tasks fail, or it has new constraints.

@@ -17,7 +17,7 @@ concurrency:
 
 env:
   # The oldest Rust that we support.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
   # The tests of a full disk fail instead of being skipped.
   TESTS_REQUIRE: user-namespaces
 
@@ -33,6 +33,9 @@ jobs:
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - uses: Swatinem/rust-cache@v2
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - name: Allow user namespaces
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
@@ -61,9 +64,10 @@ jobs:
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.command }}
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: sudo apt-get update && sudo apt-get install -y faketime nginx valgrind
-      - if: contains(matrix.command, 'sanitizers') || contains(matrix.command, 'fuzz')
-        run: rustup toolchain install nightly --profile minimal
       - name: Allow user namespaces
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: cargo xtask ${{ matrix.command }}

@@ -36,7 +36,7 @@ impl fmt::Display for MemberId {
 #[non_exhaustive]
 pub enum RequestError {
     /// Only the leader can do this.
-    #[error("this member is not the leader{}", leader.as_ref().map(|peer| format!("; ask the leader, {peer}")).unwrap_or_default())]
+    #[error("this member is not the leader{}", leader.as_ref().map_or_default(|peer| format!("; ask the leader, {peer}")))]
     NotLeader {
         /// The leader, if known.
         leader: Option<Peer>,

@@ -187,7 +187,7 @@ fn names(peers: &[Peer]) -> String {
 #[non_exhaustive]
 pub enum AbortReason {
     /// This replica does not lead; only the leader proposes.
-    #[error("this replica is not the leader{}", leader.as_ref().map(|peer| format!("; the leader is {peer}")).unwrap_or_default())]
+    #[error("this replica is not the leader{}", leader.as_ref().map_or_default(|peer| format!("; the leader is {peer}")))]
     NotLeader {
         /// The leader, if known.
         leader: Option<Peer>,

@@ -122,7 +122,6 @@ impl<K: Ord + Clone, V: Collection> IntervalTree<K, V> {
     }
 }
 
-#[expect(clippy::unnecessary_box_returns, reason = "a node stays in its box")]
 impl<K: Ord + Clone, V: Collection> Node<K, V> {
     fn leaf(interval: &Interval<K>) -> Box<Self> {
         Box::new(Self {

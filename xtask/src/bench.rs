@@ -41,9 +41,9 @@ const COMMANDS: &str =
 /// Cargo's option for `store-bench`, which has a workspace of its own so that the tests do not build it.
 pub(crate) const STORE_BENCH: &str = "--manifest-path store-core/bench/Cargo.toml";
 
-/// Returns a cargo command for `store-bench`. Its peer `mvcc-core` asks for a newer Rust than we do, but compiles with ours.
+/// Returns a cargo command for `store-bench`.
 pub(crate) fn store_bench(command: &str, target: &Path) -> Result<CommandLine> {
-    let line = format!("cargo {command} {STORE_BENCH} --ignore-rust-version --target-dir");
+    let line = format!("cargo {command} {STORE_BENCH} --target-dir");
     Ok(CommandLine::parse(&line)?.args([target.display().to_string()]))
 }
 

@@ -12,7 +12,6 @@ mod mesh;
 mod minimum_versions;
 mod mutations;
 mod networks;
-mod nightly;
 mod package;
 mod page;
 mod platforms;
@@ -40,6 +39,11 @@ const MINUTES: u32 = 15;
 /// The only platform on which sanitizers and fuzzing are supported. With an explicit target, cargo does not instrument
 /// build scripts.
 const PLATFORM: &str = "x86_64-unknown-linux-gnu";
+
+/// Returns the command `cargo` with `arguments`. Its compiler accepts the unstable flags of the sanitizers, whose libraries each toolchain has.
+fn unstable_cargo(arguments: &str) -> Result<CommandLine> {
+    Ok(CommandLine::parse(&format!("cargo {arguments}"))?.env("RUSTC_BOOTSTRAP", "1"))
+}
 
 /// The options of the gate.
 #[derive(Args)]

@@ -125,10 +125,7 @@ fn record(
                 ..Annotations::default()
             }),
             id,
-            description: expiry
-                .as_ref()
-                .map(Timestamp::to_string)
-                .unwrap_or_default(),
+            description: expiry.as_ref().map_or_default(Timestamp::to_string),
             ..Extension::default()
         })?;
     }

@@ -130,7 +130,6 @@ impl DockerApi {
     }
 
     /// Feeds `/events` with the changes after a version of the store. When `end` completes, so do this future and all streams of events.
-    #[must_use]
     pub fn record_events<'a>(
         &'a self,
         control: Channel,
@@ -170,7 +169,6 @@ impl DockerApi {
     }
 
     /// Answers a request with calls to the control API. If the connection is upgraded, the request's extensions live until it ends.
-    #[must_use]
     pub fn answer(&self, control: Channel, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
             let request = request.map(|body| self.limits.drain_on_drop(body));

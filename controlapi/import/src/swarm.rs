@@ -68,10 +68,7 @@ pub fn read(
     let snapshot = snapshot::newest(dir)?;
     let log = Log::read(
         dir,
-        snapshot
-            .as_ref()
-            .map(|snapshot| snapshot.last)
-            .unwrap_or_default(),
+        snapshot.as_ref().map_or_default(|snapshot| snapshot.last),
     )?;
     let sealed = log.entries.iter().map(|entry| &entry.sealed);
     let sealed = sealed.chain(snapshot.as_ref().map(|snapshot| &snapshot.sealed));

@@ -328,7 +328,7 @@ mod tests {
     use futures_util::FutureExt as _;
     use hyper::{Request, Response};
     use hyper_util::rt::TokioIo;
-    use tokio::io::{copy, duplex, join, simplex, split};
+    use tokio::io::{copy, duplex, join, split};
     use tokio::time::sleep;
     use tonic::body::Body;
     use tonic::codegen::Bytes;
@@ -340,7 +340,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn late_responses_do_not_end_a_connection() {
         let (client, link) = duplex(1 << 20);
-        let ((mut sent, answers), (requests, mut delivered)) = (split(link), simplex(1 << 20));
+        let ((mut sent, answers), (requests, mut delivered)) = (split(link), duplex(1 << 20));
         let mut client = Some(client);
         let connector = service_fn(move |_| {
             std::future::ready(client.take().map(TokioIo::new).ok_or("a second connection"))

@@ -39,7 +39,7 @@ pub(crate) fn add(dir: &Path, old: Option<&Key>, new: &Key) -> io::Result<()> {
 /// Returns the keys for which `key` stands in.
 pub fn successors(dir: &Path, key: Option<&Key>) -> io::Result<Vec<Key>> {
     let mut found = Vec::new();
-    for link in links(dir)?.chunks_exact(LINK_BYTES) {
+    for link in links(dir)?.as_chunks::<LINK_BYTES>().0 {
         let next = open(link, key).or_else(|| found.iter().find_map(|key| open(link, Some(key))));
         found.extend(next);
     }

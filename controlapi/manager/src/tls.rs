@@ -142,7 +142,7 @@ impl Tls {
     pub fn update(&self, cluster: &Cluster, now: SystemTime) -> Result<(), TlsError> {
         let current = self.current();
         let root = cluster.root_ca.as_ref();
-        let roots = root.map(|root| &*root.ca_cert).unwrap_or_default();
+        let roots = root.map_or_default(|root| &*root.ca_cert);
         let removed = cluster.blacklisted_certificates.keys().cloned().collect();
         let issuer = Issuer::of(cluster).map_err(|problem| TlsError::Root(problem.to_owned()))?;
         let own = &current.credentials;
@@ -216,7 +216,7 @@ pub fn issue_own(store: &Store<Orchestration>, node: &str) -> Result<Credentials
     let cluster = cluster_object(&view).map_err(|refusal| TlsError::Root(refusal.to_string()))?;
     let issuer = Issuer::of(cluster).map_err(|problem| TlsError::Root(problem.to_owned()))?;
     let root = cluster.root_ca.as_ref();
-    let roots = root.map(|root| &*root.ca_cert).unwrap_or_default();
+    let roots = root.map_or_default(|root| &*root.ca_cert);
     issue(&issuer, node, roots, store.now())
 }
 

@@ -23,7 +23,7 @@ const DEFAULT_DATA_PATH_PORT: u32 = 4_789;
 /// Some warnings depend on the cluster. They are left out if the server does not answer, because a warning must not fail a change.
 pub async fn of_service(control: &mut ControlClient<Channel>, spec: &ServiceSpec) -> Vec<String> {
     let task = spec.task.as_deref();
-    let mut warnings = task.map(placement::warnings).unwrap_or_default();
+    let mut warnings = task.map_or_default(placement::warnings);
     if let Some(resources) = task.and_then(|task| task.resources.as_ref())
         && resources.swap_bytes.is_some()
         && resources
@@ -125,5 +125,5 @@ async fn managers(control: &mut ControlClient<Channel>) -> Vec<Node> {
     let mut request = ListNodesRequest::default();
     request.filters.get_or_insert_default().roles = vec![NodeRole::Manager.into()];
     let response = control.list_nodes(request).await;
-    response.map(|it| it.into_inner().nodes).unwrap_or_default()
+    response.map_or_default(|it| it.into_inner().nodes)
 }

@@ -67,7 +67,7 @@ impl http_body::Body for Revocable {
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.as_ref().map(Body::size_hint).unwrap_or_default()
+        self.body.as_ref().map_or_default(Body::size_hint)
     }
 }
 

@@ -55,7 +55,7 @@ impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
         let cluster = self.cluster()?;
         let root = cluster.root_ca.as_ref();
         Ok(Response::new(GetRootCaCertificateResponse {
-            certificate: root.map(|root| root.ca_cert.clone()).unwrap_or_default(),
+            certificate: root.map_or_default(|root| root.ca_cert.clone()),
         }))
     }
 
@@ -83,7 +83,7 @@ impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
         let key = keys.find(|key| key.subsystem == MANAGERS);
         let version = cluster.meta.as_ref().and_then(|meta| meta.version);
         let mut response = Response::new(GetUnlockKeyResponse {
-            unlock_key: key.map(|key| key.key.clone()).unwrap_or_default(),
+            unlock_key: key.map_or_default(|key| key.key.clone()),
             version: Some(version.unwrap_or_default()),
         });
         if let Setting::On(_) = Setting::of(&cluster) {

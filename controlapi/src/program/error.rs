@@ -240,7 +240,6 @@ fn advice_after_failure(reason: &str) -> &'static str {
 
 impl RunError {
     /// Returns the exit code for this error, as listed in `--help`.
-    #[must_use]
     pub fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
             Self::Serve(_) | Self::Output { .. } => 1,

@@ -224,8 +224,7 @@ impl Kind for Cluster {
 fn details(cluster: &Cluster, rotation: Option<String>, view: View) -> String {
     let spec = cluster.spec.clone().unwrap_or_default();
     let ca = spec.ca_config.unwrap_or_default();
-    let span =
-        |span: Option<prost_types::Duration>| span.as_ref().map(time::span).unwrap_or_default();
+    let span = |span: Option<prost_types::Duration>| span.as_ref().map_or_default(time::span);
     let mut fields = view.fields(cluster);
     fields.put(
         "Labels",

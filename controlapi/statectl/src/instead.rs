@@ -185,8 +185,7 @@ fn is_of_spec(instead: &str) -> bool {
 pub(crate) fn advise(mut error: clap::Error) -> clap::Error {
     let usage = error
         .get(ContextKind::Usage)
-        .map(ToString::to_string)
-        .unwrap_or_default();
+        .map_or_default(ToString::to_string);
     let is_service = usage.contains("service create") || usage.contains("service update");
     let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg) else {
         return error;

@@ -50,7 +50,7 @@ async fn named(client: &mut Client, status: &Status) -> Status {
     let mut words: Vec<String> = Vec::new();
     for word in status.message().split(' ') {
         let id = word.trim_end_matches([',', ';', ':', '.']);
-        let noun = words.last().map(String::as_str).unwrap_or_default();
+        let noun = words.last().map_or_default(String::as_str);
         let name = if is_id(id) {
             name_of(client, noun, id).await
         } else {

@@ -122,9 +122,7 @@ impl Kind for Service {
         let tasks = task::fetch_sorted(client, of_service).await?;
         let nodes = task::nodes_of(client, &tasks).await;
         let task = self.spec.as_ref().and_then(|spec| spec.task.as_ref());
-        let networks = task
-            .map(|task| task.networks.as_slice())
-            .unwrap_or_default();
+        let networks = task.map_or_default(|task| task.networks.as_slice());
         let ids = || networks.iter().map(|network| &network.target);
         let names = names::by_id::<Network>(client, ids()).await;
         let networks = ids()

@@ -24,7 +24,6 @@ impl Client {
     /// A page is requested when the previous one is used up, and is retried like a command. Each page shows the state of its own moment; for
     /// one consistent result, use a [mirror](Self::mirror). An object that does not decode is an error in its place. Any other error ends the
     /// stream.
-    #[must_use]
     pub fn list<T: DeserializeOwned + 'static>(
         &self,
         path: &str,

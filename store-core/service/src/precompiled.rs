@@ -42,7 +42,6 @@ impl TypedCommand for Sample {
 }
 
 /// Nothing calls this function. It is public, because the compiler would otherwise leave it out, and the box makes it compile the future.
-#[must_use]
 pub fn precompile() -> Pin<Box<dyn Future<Output = Result<(), Failure>>>> {
     Box::pin(async {
         let store = Store::<Samples>::new(Loopback::new())?;

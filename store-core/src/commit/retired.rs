@@ -21,7 +21,7 @@ use crate::schema::changes::Changes;
 use crate::view::snapshot::Root;
 
 /// A list that usually has at most one item, which needs no allocation.
-pub(crate) type SmallList<T> = SmallVec<[T; 1]>;
+pub(crate) type SmallList<T> = SmallVec<T, 1>;
 
 /// What one commit has replaced.
 #[expect(dead_code, reason = "only kept to be dropped")]

@@ -32,7 +32,7 @@ pub(crate) struct Candidate<'a> {
 }
 
 /// The indexes whose keys are known, each with their positions in the set.
-type KnownKeys = SmallVec<[(Option<usize>, Range<usize>); 4]>;
+type KnownKeys = SmallVec<(Option<usize>, Range<usize>), 4>;
 
 /// A second object of the same table, whose keys one [`Candidate`] keeps beside its own.
 pub(crate) struct Second<'a>(&'a dyn Any, KnownKeys);

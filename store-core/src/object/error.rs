@@ -88,9 +88,7 @@ impl Unreadable {
         let key = super::stored_field::show(bytes, key_field);
         #[cfg(not(feature = "derive"))]
         let key = None::<String>;
-        let at = key
-            .map(|key| format!("at key `{key}`, "))
-            .unwrap_or_default();
+        let at = key.map_or_default(|key| format!("at key `{key}`, "));
         Self { table, at, cause }
     }
 }

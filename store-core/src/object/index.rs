@@ -184,7 +184,7 @@ impl<O, K: fmt::Debug + ?Sized> Index<O, K> {
                 });
                 texts
             };
-            let (new, old) = (texts_of(object), old.map(texts_of).unwrap_or_default());
+            let (new, old) = (texts_of(object), old.map_or_default(texts_of));
             let refused = new
                 .into_iter()
                 .filter(|(key, _)| !old.contains_key(key) && !accepts(key));

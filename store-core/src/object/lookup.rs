@@ -14,11 +14,11 @@ use crate::object::ranges::{Ranges, Span, sort_by_start};
 /// Ranges of one index, in which each object that matches an operand has a key.
 pub(crate) struct Guard<'k> {
     pub(crate) index: Option<usize>,
-    pub(crate) spans: SmallVec<[Span<'k>; 1]>,
+    pub(crate) spans: SmallVec<Span<'k>, 1>,
 }
 
 /// The possible guards of one operand.
-pub(crate) type Guards<'k> = SmallVec<[Guard<'k>; 1]>;
+pub(crate) type Guards<'k> = SmallVec<Guard<'k>, 1>;
 
 /// Numbered operands, by their guards.
 pub(crate) struct Lookup {
@@ -67,8 +67,8 @@ impl Lookup {
     }
 
     /// Returns the numbers of the operands that an object may match, in ascending order.
-    pub(crate) fn operands_for(&self, candidate: &mut Candidate<'_>) -> SmallVec<[usize; 4]> {
-        let mut found = SmallVec::from_slice(&self.unguarded);
+    pub(crate) fn operands_for(&self, candidate: &mut Candidate<'_>) -> SmallVec<usize, 4> {
+        let mut found = SmallVec::from(self.unguarded.as_slice());
         self.visit(candidate, &mut |operand, _| found.push(operand));
         found.sort_unstable();
         found.dedup();

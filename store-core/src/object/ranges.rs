@@ -64,7 +64,7 @@ impl<'k> Span<'k> {
 pub(crate) struct Ranges {
     /// The start and the end of each range, concatenated. An open end has no bytes.
     bytes: Box<[u8]>,
-    entries: SmallVec<[Entry; 1]>,
+    entries: SmallVec<Entry, 1>,
 }
 
 #[derive(Clone, Copy)]

@@ -40,7 +40,7 @@ pub fn open_inspected<S: Schema>(
 #[must_use]
 pub fn dropped_from_first_backup<S: Schema>(store: &Store<S>) -> DroppedFields {
     let first = store.shared().first_backup.as_ref();
-    first.map(FirstBackup::dropped).unwrap_or_default()
+    first.map_or_default(FirstBackup::dropped)
 }
 
 /// Like [`load`](super::load), but also returns the dropped fields. `read` must decode payloads with the function that it gets.

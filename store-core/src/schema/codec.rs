@@ -387,7 +387,7 @@ fn write_number(mut number: u64, out: &mut Vec<u8>) {
 }
 
 fn number_len(number: usize) -> usize {
-    let bits = usize::BITS - (number | 1).leading_zeros();
+    let bits = (number | 1).bit_width();
     bits.div_ceil(7) as usize
 }
 

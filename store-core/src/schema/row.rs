@@ -12,7 +12,7 @@ pub(crate) struct Row {
 }
 
 /// Objects that must be deleted in one transaction: a single object, or all that lie on common cycles of references.
-pub(crate) type Group = SmallVec<[Row; 1]>;
+pub(crate) type Group = SmallVec<Row, 1>;
 
 /// The ordinal of a table and an encoded primary key. Unlike a slot, it does not pass to another object.
 #[derive(Clone, PartialEq, Eq, Hash)]

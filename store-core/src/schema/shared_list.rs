@@ -14,7 +14,7 @@ const GROUP: usize = 16;
 
 #[derive(Clone)]
 pub(super) struct SharedList<T> {
-    inline: SmallVec<[T; INLINE]>,
+    inline: SmallVec<T, INLINE>,
     groups: Option<Arc<[Arc<[T]>]>>,
 }
 

@@ -31,7 +31,7 @@ pub(super) struct ScanPlan {
 }
 
 /// Most queries have one scan, and need no allocation.
-type Scans = SmallVec<[RangeScan; 1]>;
+type Scans = SmallVec<RangeScan, 1>;
 
 /// Takes a scan that finds an object, and the key of the entry at which it returns the object.
 pub(super) type Found<'f> = dyn FnMut(usize, &[u8]) + 'f;

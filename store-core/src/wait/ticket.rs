@@ -153,7 +153,7 @@ impl Relay {
             .max(at_least)
             .min(state.queued.len());
         state.waking += count;
-        let next: SmallVec<[_; 1]> = state.queued.drain(..count).collect();
+        let next: SmallVec<_, 1> = state.queued.drain(..count).collect();
         drop(state);
         for (ticket, verdict) in next {
             lock(&ticket.state).relay = Some(Arc::clone(self));

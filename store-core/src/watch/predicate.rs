@@ -156,9 +156,9 @@ impl<'a, S: Schema> Subject<'a, S> {
     }
 
     /// Returns the numbers of the operands that may match, in ascending order.
-    fn operands_in(&mut self, list: &List<S>) -> SmallVec<[usize; 4]> {
+    fn operands_in(&mut self, list: &List<S>) -> SmallVec<usize, 4> {
         let known = self.known;
-        let mut found = SmallVec::from_slice(&list.unguarded);
+        let mut found = SmallVec::from(list.unguarded.as_slice());
         let ordinal = self.event.object().ordinal();
         if let Some(queries) = list.by_table.iter().find(|it| it.table.ordinal == ordinal)
             && let Some((new, old)) = self.objects(&queries.table)

@@ -137,10 +137,7 @@ fn perform(tx: &mut WriteTx<'_, Runner>, model: &mut Model, write: &Write) {
         } => {
             let mut new = object(*id, *name, tags, *worker);
             let stored = model.get(&new.id).cloned();
-            new.meta = stored
-                .as_ref()
-                .map(|stored| stored.meta)
-                .unwrap_or_default();
+            new.meta = stored.as_ref().map_or_default(|stored| stored.meta);
             if *stale {
                 new.meta.version = Version::new(u64::MAX);
             }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::mpsc;
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Poll, Waker};
 use std::thread;
 
 use crate::support::manual::Manual;
@@ -25,17 +25,10 @@ fn submit(store: &Store<Runner>, id: &str) -> Pending<(), CreateError> {
     store.submit(|tx| tx.create(job(id)).map(drop))
 }
 
-struct Quiet;
-
-impl Wake for Quiet {
-    fn wake(self: Arc<Self>) {}
-}
-
 /// Whether a transaction has ended.
 fn has_ended<T: Unpin, E: Unpin>(pending: &mut Pending<T, E>) -> bool {
-    let waker = Waker::from(Arc::new(Quiet));
     std::pin::Pin::new(pending)
-        .poll(&mut Context::from_waker(&waker))
+        .poll(&mut Context::from_waker(Waker::noop()))
         .is_ready()
 }
 
@@ -410,9 +403,8 @@ fn waiting_for_a_version() {
         assert!(waiting.join().unwrap().is_ok());
     });
     let mut ready = store.wait_for(Version::new(2));
-    let waker = Waker::from(Arc::new(Quiet));
     assert_eq!(
-        std::pin::Pin::new(&mut ready).poll(&mut Context::from_waker(&waker)),
+        std::pin::Pin::new(&mut ready).poll(&mut Context::from_waker(Waker::noop())),
         Poll::Ready(Ok(()))
     );
 }

@@ -303,7 +303,7 @@ program!(Lines(AnyLine: Careless) {
     fn encode_changes(changes: &[Event<Self>], out: &mut Vec<u8>) {
         for change in changes {
             let AnyLine::Careless(job) = change.object();
-            out.extend(job.id.bytes().chain([b'\n']));
+            out.extend(job.id.bytes().chain(*b"\n"));
         }
     }
 

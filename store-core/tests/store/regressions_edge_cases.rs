@@ -349,6 +349,7 @@ fn a_panicking_waker_does_not_hide_that_others_were_aborted() {
 #[test]
 fn a_reader_that_gives_up_waiting_leaves_nothing_behind() {
     struct Task;
+    #[expect(clippy::manual_noop_waker, reason = "the test counts its clones")]
     impl Wake for Task {
         fn wake(self: Arc<Self>) {}
     }

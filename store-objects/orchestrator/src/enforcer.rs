@@ -115,7 +115,7 @@ fn reject_waiting_attachments(view: &View, node: &str, plan: &mut Plan) {
 /// update replaces the task at its own pace, and leaves it running if the new one fits nowhere.
 fn meets_constraints(view: &View, node: &Node, task: &Task) -> bool {
     let meets = |spec: Option<&TaskSpec>| {
-        Constraint::all_match(&spec.map(Constraint::of_task).unwrap_or_default(), node)
+        Constraint::all_match(&spec.map_or_default(Constraint::of_task), node)
     };
     let service = view.get::<Service>(Id::new(&task.service_id));
     meets(task.spec.as_deref())

@@ -31,7 +31,7 @@ pub const BY_RUNTIME: Index<Service, str> = Index::non_unique("runtime", |servic
 pub const BY_NETWORK: Index<Service, Id<Network>> =
     Index::non_unique("network", |service, keys| {
         let spec = service.spec.as_deref();
-        runtime::networks(spec.map(references::networks).unwrap_or_default(), keys);
+        runtime::networks(spec.map_or_default(references::networks), keys);
     });
 
 /// Each secret that the tasks' container uses.

@@ -1,6 +1,6 @@
 //! `cargo xtask verify fuzz [--seconds N] [TARGET]` runs a fuzz target of `store-core/fuzz`.
 //!
-//! It needs a nightly compiler and a C++ compiler, but not cargo-fuzz, which would only add flags. The fuzzer starts with
+//! It needs a C++ compiler, but not cargo-fuzz, which would only add flags. The fuzzer starts with
 //! the inputs in the source tree and those found by earlier runs. It stores new inputs only below `target`.
 
 use std::fs;
@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use crate::command_line::CommandLine;
 use crate::workspace;
 
-use super::{PLATFORM, nightly};
+use super::{PLATFORM, unstable_cargo};
 
 /// The fuzz targets.
 pub(super) const TARGETS: [&str; 1] = ["table"];
@@ -41,7 +41,6 @@ const HANG: u32 = 30;
 /// # Errors
 /// If an input fails, or a tool is missing. The error says what to do.
 pub(super) fn run(seconds: u32, target: &str) -> Result<()> {
-    nightly::find()?;
     ensure!(
         CommandLine::parse("c++ --version")?.succeeds(),
         "fuzzing needs a C++ compiler for libFuzzer: apt-get install g++"
@@ -66,7 +65,7 @@ fn build(target: &str) -> Result<CommandLine> {
         "build --manifest-path store-core/fuzz/Cargo.toml --bin {target} --release \
          --target {PLATFORM} --target-dir target/fuzz"
     );
-    Ok(nightly::cargo(&line)?.env("RUSTFLAGS", FLAGS.join(" ")))
+    Ok(unstable_cargo(&line)?.env("RUSTFLAGS", FLAGS.join(" ")))
 }
 
 fn fuzz(seconds: u32, target: &str) -> Result<CommandLine> {
@@ -99,12 +98,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_target_is_built_by_nightly_with_coverage() {
+    fn the_target_is_built_with_coverage() {
         let shown = build("table").unwrap().to_string();
-        assert!(shown.starts_with("RUSTFLAGS='--cfg=fuzzing -Zsanitizer=address "));
         assert!(
-            shown.contains(" rustup run nightly cargo build "),
-            "{shown}"
+            shown.starts_with("RUSTC_BOOTSTRAP=1 RUSTFLAGS='--cfg=fuzzing -Zsanitizer=address ")
         );
         assert!(shown.ends_with(" --target-dir target/fuzz"), "{shown}");
     }

@@ -20,7 +20,7 @@ use crate::test;
 use crate::workspace::root;
 
 use super::logged::{End, Run};
-use super::{PLATFORM, nightly};
+use super::{PLATFORM, unstable_cargo};
 
 /// A tool that checks the tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -150,7 +150,7 @@ impl Sanitizer {
     /// If a tool is missing. The error says how to install it.
     pub(super) fn find(self) -> Result<()> {
         match self {
-            Self::Address | Self::Thread => nightly::find(),
+            Self::Address | Self::Thread => Ok(()),
             Self::Valgrind if CommandLine::parse("valgrind --version")?.succeeds() => Ok(()),
             Self::Valgrind => bail!("this needs valgrind: apt-get install valgrind"),
         }
@@ -170,14 +170,14 @@ impl Sanitizer {
             self.directory()
         );
         let command = match self {
-            Self::Address => nightly::cargo(&test)?
+            Self::Address => unstable_cargo(&test)?
                 .env("RUSTFLAGS", format!("-Zsanitizer=address{pages}"))
                 .env(
                     "ASAN_OPTIONS",
                     "detect_leaks=1:detect_stack_use_after_return=1",
                 )
                 .program_args(None::<&str>),
-            Self::Thread => nightly::cargo(&test)?
+            Self::Thread => unstable_cargo(&test)?
                 // The standard library is not instrumented. The compiler rejects that unless we allow it.
                 .env(
                     "RUSTFLAGS",
@@ -229,8 +229,8 @@ mod tests {
     #[test]
     fn each_sanitizer_has_its_own_flags_and_directory() {
         let address = shown(Sanitizer::Address);
-        assert!(address.starts_with("RUSTFLAGS=-Zsanitizer=address "));
-        assert!(address.contains("rustup run nightly cargo test --package store-core --lib"));
+        assert!(address.starts_with("RUSTC_BOOTSTRAP=1 RUSTFLAGS=-Zsanitizer=address "));
+        assert!(address.contains(" cargo test --package store-core --lib"));
         assert!(address.ends_with(
             "--target-dir target/sanitizers/address/shipped -- --include-ignored engine::"
         ));

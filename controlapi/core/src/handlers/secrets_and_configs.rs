@@ -128,9 +128,7 @@ pub(super) async fn update<O: SecretOrConfig>(
             }
             let mut object = O::clone(stored);
             let (labels, version) = object.labels_and_version();
-            *labels = annotations
-                .map(|annotations| annotations.labels.clone())
-                .unwrap_or_default();
+            *labels = annotations.map_or_default(|annotations| annotations.labels.clone());
             *version = Some(seen);
             write::update(tx, object)
         })

@@ -256,7 +256,7 @@ mod tests {
                     state == "down" && !has_expired,
                     "{case}"
                 );
-                let advice = problem.map(|it| it.to_string()).unwrap_or_default();
+                let advice = problem.map_or_default(|it| it.to_string());
                 assert!(!advice.contains("docker swarm leave"), "{case}");
                 assert_eq!(
                     advice.ends_with(&Rejoin(&socket).to_string()),

@@ -68,11 +68,7 @@ impl<'a> Keeper<'a> {
     #[inline(never)]
     pub fn run(self) -> BoxFuture<'a, EngineError> {
         Box::pin(async move {
-            let socket_id = self
-                .docker_socket
-                .as_deref()
-                .map(socket_id)
-                .unwrap_or_default();
+            let socket_id = self.docker_socket.as_deref().map_or_default(socket_id);
             let mut memory = Memory::default();
             loop {
                 self.manager.demotion().absent().await;
@@ -282,7 +278,5 @@ pub fn worker_token(view: &Snapshot<Orchestration>) -> String {
         .ok()
         .and_then(|cluster| cluster.root_ca.as_ref());
     let tokens = root.and_then(|root| root.join_tokens.as_ref());
-    tokens
-        .map(|tokens| tokens.worker.clone())
-        .unwrap_or_default()
+    tokens.map_or_default(|tokens| tokens.worker.clone())
 }

@@ -216,7 +216,7 @@ impl RequestBody {
 
     /// Counts a part that has arrived, and reads the header from it.
     fn count(&mut self, part: &Frame<Bytes>) {
-        let data = part.data_ref().map(|data| &data[..]).unwrap_or_default();
+        let data = part.data_ref().map_or_default(|data| &data[..]);
         for byte in data.iter().take(self.header_left) {
             // The flag comes first; the four bytes of the length shift it out.
             self.length = self.length << 8 | u32::from(*byte);

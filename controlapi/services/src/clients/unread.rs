@@ -120,7 +120,7 @@ impl Clients {
             // Both count notifications from here on, so none can be missed between the check and the wait.
             if unread
                 .bytes
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, add)
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, add)
                 .is_ok()
             {
                 let clients = self.clone();

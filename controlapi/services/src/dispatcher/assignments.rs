@@ -175,7 +175,7 @@ impl Assigned {
             let task = view.get::<Task>(Id::new(&id));
             let task = task.filter(|task| task.node_id == self.node && is_assigned(task));
             let needed = task.filter(|task| !has_ended(task));
-            let needed = needed.map(|task| dependencies(task)).unwrap_or_default();
+            let needed = needed.map_or_default(|task| dependencies(task));
             self.release(&id, &needed, &mut changes);
             for dependency in needed {
                 self.acquire(&id, dependency, view, &mut changes);

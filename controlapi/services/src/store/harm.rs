@@ -157,12 +157,7 @@ impl<'a> Harm<'a> {
             "these managers are demoted or removed in the backup, so they stop being managers",
             demoted,
         );
-        let availability = |node: &Node| {
-            node.spec
-                .as_ref()
-                .map(NodeSpec::availability)
-                .unwrap_or_default()
-        };
+        let availability = |node: &Node| node.spec.as_ref().map_or_default(NodeSpec::availability);
         for (restored, effect) in [
             (Availability::Active, "become active, and get tasks"),
             (Availability::Pause, "are paused"),

@@ -103,7 +103,7 @@ fn continue_alone(settings: &Settings, vault: &Arc<Vault>, init: &Init) -> Resul
             listen.get_or_insert_with(|| old.listen.clone());
         }
         let (mut enrollment, _) = options::for_manager(&settings, node, None)?;
-        enrollment.engine = old.map(|old| old.engine).unwrap_or_default();
+        enrollment.engine = old.map_or_default(|old| old.engine);
         moved = Some(enrollment);
     }
     let recovery::Alone { store, others, .. } =

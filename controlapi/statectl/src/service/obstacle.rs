@@ -37,7 +37,7 @@ impl<'a> Needs<'a> {
     pub(super) fn new(spec: Option<&'a TaskSpec>, node: &str, nodes: &'a Nodes) -> Self {
         let placement = spec.and_then(|spec| spec.placement.as_ref());
         Self {
-            constraints: spec.map(Constraint::of_task).unwrap_or_default(),
+            constraints: spec.map_or_default(Constraint::of_task),
             platforms: placement.map_or(&[], |placement| &placement.platforms),
             max_replicas: placement.map_or(0, |placement| placement.max_replicas),
             reserved: reservations(spec),

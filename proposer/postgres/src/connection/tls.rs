@@ -139,7 +139,7 @@ impl Tls {
         let Some(certificate) = handshake.0.get() else {
             return (self.mode.is_none() && route == Route::Remote).then_some(UNVERIFIED);
         };
-        let is_pss = content(certificate).ok()?.signature.oid == rfc5912::ID_RSASSA_PSS;
+        let is_pss = content(certificate).ok()?.signature().oid == rfc5912::ID_RSASSA_PSS;
         (is_pss && config.get_channel_binding() == ChannelBinding::Require).then_some(UNBOUND)
     }
 
@@ -256,11 +256,11 @@ struct Verifier {
 
 fn content(certificate: &CertificateDer<'_>) -> Checked<TbsCertificate> {
     let parsed = Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?;
-    Ok(parsed.tbs_certificate)
+    Ok(parsed.tbs_certificate().clone())
 }
 
 fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Checked<()> {
-    let dates = content(certificate)?.validity;
+    let dates = *content(certificate)?.validity();
     let [first, last] =
         [dates.not_before, dates.not_after].map(|it| it.to_unix_duration().as_secs());
     match now.as_secs() {
@@ -272,8 +272,8 @@ fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Checked<()> {
 
 /// Whether a certificate has no alternative names, and its common name is that of the host.
 fn has_common_name(certificate: &TbsCertificate, host: &str) -> bool {
-    let mut extensions = certificate.extensions.iter().flatten();
-    let mut attributes = certificate.subject.0.iter().flat_map(|it| it.0.iter());
+    let mut extensions = certificate.extensions().into_iter().flatten();
+    let mut attributes = certificate.subject().iter();
     let name = attributes.find(|it| it.oid == rfc4519::CN);
     let matches = |name: &[u8]| match (name.strip_prefix(b"*."), host.split_once('.')) {
         (Some(domain), Some((_, own))) => domain.eq_ignore_ascii_case(own.as_bytes()),
@@ -336,7 +336,7 @@ impl ServerCertVerifier for Verifier {
         let key = match ParsedCertificate::try_from(certificate) {
             Ok(parsed) => parsed.subject_public_key_info(),
             Err(error) => {
-                let key = content(certificate)?.subject_public_key_info.to_der();
+                let key = content(certificate)?.subject_public_key_info().to_der();
                 key.map_err(|_| error)?.into()
             }
         };

@@ -70,7 +70,7 @@ pub(crate) async fn keep_contact(member: &Arc<Member>) -> Infallible {
         }
         sleep(LOOK_EVERY).await;
         if changes.changed().await.is_err() {
-            return pending().await;
+            pending::<()>().await;
         }
     }
 }

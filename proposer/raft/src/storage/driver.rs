@@ -201,7 +201,7 @@ impl Driver {
                 Some(proposal)
             });
             let applied = self.replica.apply_group(&mut proposals);
-            let last = ended.last().map(ToString::to_string).unwrap_or_default();
+            let last = ended.last().map_or_default(ToString::to_string);
             match applied {
                 Applied::Diverged(what) => {
                     return Err(format!("the replica refused transaction {last}: {what}"));

@@ -500,7 +500,7 @@ impl SavedState {
 }
 
 fn mode(log: Option<&RaftLog>) -> Mode {
-    log.map(|log| log.vault().mode()).unwrap_or_default()
+    log.map_or_default(|log| log.vault().mode())
 }
 
 /// Adds the name of a new file to an error.

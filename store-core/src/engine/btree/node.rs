@@ -367,7 +367,7 @@ impl<'a> Node<'a> {
         let mark = self.marks()[at];
         let differ = self.heads[at] ^ head;
         let len = if mark as usize <= HEAD {
-            Some(mark as usize).filter(|_| differ.leading_zeros() >= mark * 8)
+            (differ.leading_zeros() >= mark * 8).then_some(mark as usize)
         } else {
             let tail = tail_at(bytes(self.words), mark);
             let begins = differ == 0 && rest.len() > HEAD && rest[HEAD..].starts_with(tail);

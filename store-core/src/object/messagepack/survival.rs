@@ -61,9 +61,7 @@ pub fn encode_message<T: Serialize + DeserializeOwned + Send>(
 
 /// Returns what a value has that the encoding may lose.
 fn fragile_parts(value: &impl Serialize) -> Fragile {
-    measure(value)
-        .map(|measured| measured.fragile)
-        .unwrap_or_default()
+    measure(value).map_or_default(|measured| measured.fragile)
 }
 
 /// Like [`encode_message`], but also sorts flattened fields, and leaves the check of the fragile parts to the caller.

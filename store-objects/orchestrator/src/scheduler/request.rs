@@ -76,7 +76,7 @@ impl Request {
         }
         let plugins = plugins(task).into_iter();
         conditions.extend(plugins.map(|(kind, name)| Condition::Plugin(kind, name.to_owned())));
-        let constraints = spec.map(Constraint::of_task).unwrap_or_default();
+        let constraints = spec.map_or_default(Constraint::of_task);
         conditions.extend(constraints.into_iter().map(Condition::Constraint));
         if let Some(placement) = placement.filter(|it| !it.platforms.is_empty()) {
             conditions.push(Condition::Platforms(placement.platforms.clone()));
@@ -139,7 +139,7 @@ impl Labels {
     }
 
     fn list(&self) -> Vec<NodeLabel<'_>> {
-        self.0.as_deref().map(spread_labels).unwrap_or_default()
+        self.0.as_deref().map_or_default(spread_labels)
     }
 }
 

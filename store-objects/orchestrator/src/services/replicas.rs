@@ -120,12 +120,7 @@ impl Occupancy {
 /// in the same way, the most important preference last. Within a turn, running tasks come first. Slots without a task that can stay on its
 /// node come last.
 fn by_value(target: &Target<'_>, slots: &Slots<'_>) -> Vec<SlotKey> {
-    let labels = target
-        .spec
-        .task
-        .as_deref()
-        .map(spread_labels)
-        .unwrap_or_default();
+    let labels = target.spec.task.as_deref().map_or_default(spread_labels);
     let stays = |task: &&&Task| {
         is_wanted(task)
             && !has_ended(task)

@@ -491,7 +491,7 @@ impl<'a> Target<'a> {
     fn constraints(&self) -> &[Constraint] {
         self.constraints.get_or_init(|| {
             let task = self.spec.task.as_deref();
-            task.map(Constraint::of_task).unwrap_or_default()
+            task.map_or_default(Constraint::of_task)
         })
     }
 }

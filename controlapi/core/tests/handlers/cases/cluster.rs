@@ -154,7 +154,7 @@ impl Cluster {
                 text(&object["meta"]["version"]["index"]),
             )
         };
-        object.map(made).unwrap_or_default()
+        object.map_or_default(made)
     }
 
     fn put_kind(&self, kind: &str, json: &str) -> (String, String) {

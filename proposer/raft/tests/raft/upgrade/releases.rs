@@ -171,7 +171,9 @@ pub(crate) struct BySize {
 
 use first::Job;
 
-tables!(Moving(AnyMoving: BySize, Job), Job, |tx, id| write_or_move(tx, id));
+tables!(Moving(AnyMoving: BySize, Job), Job, |tx, id| write_or_move(
+    tx, id
+));
 
 /// Writes the job `dig`. For any other ID, moves that job to the new table.
 fn write_or_move(tx: &mut WriteTx<'_, Moving>, id: &str) -> Result<(), WriteError> {
@@ -224,10 +226,11 @@ impl Object for Careless {
 }
 
 // The arguments are the bytes of the ID.
-tables!(Unchecked(AnyUnchecked: Careless), Careless, |tx, id| tx.upsert(Careless {
-    id: id.to_owned(),
-    meta: Meta::default(),
-    size: 7,
-    state: State::Running,
-    args: id.into(),
-}));
+tables!(Unchecked(AnyUnchecked: Careless), Careless, |tx, id| tx
+    .upsert(Careless {
+        id: id.to_owned(),
+        meta: Meta::default(),
+        size: 7,
+        state: State::Running,
+        args: id.into(),
+    }));

@@ -41,7 +41,7 @@ pub(crate) fn check_one_owner(cluster: &Cluster) {
     for service in view.find(Query::<Service>::all()) {
         own(
             &service.id,
-            service.endpoint.as_ref().map(numbers).unwrap_or_default(),
+            service.endpoint.as_ref().map_or_default(numbers),
         );
     }
     for task in view
@@ -53,7 +53,7 @@ pub(crate) fn check_one_owner(cluster: &Cluster) {
             .endpoint
             .as_deref()
             .filter(|_| desired(task) <= TaskState::Complete);
-        own(&task.service_id, served.map(numbers).unwrap_or_default());
+        own(&task.service_id, served.map_or_default(numbers));
     }
 }
 

@@ -247,10 +247,8 @@ impl Story {
             let action = if random.one_in(4) {
                 Action::Constrain(random.pick(&CONSTRAINTS).filter(|_| !random.one_in(5)))
             } else {
-                Action::Node(
-                    Some(random.below(nodes)).filter(|_| !random.one_in(4)),
-                    NodeEvent::new(random),
-                )
+                let node = random.below(nodes);
+                Action::Node((!random.one_in(4)).then_some(node), NodeEvent::new(random))
             };
             let wait = random
                 .pick(&[0, 1, 3])

@@ -176,6 +176,8 @@ impl<T: Clone> Tail<T> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn tail(entries_max: usize, bytes_max: usize, count: u64) -> Tail<u64> {
@@ -209,11 +211,8 @@ mod tests {
         for tail in [tail(3, 10_000, 5), tail(10, 399, 5)] {
             assert_eq!(between(&tail, 2, 5).unwrap(), [30, 40, 50]);
             let error = between(&tail, 1, 5).unwrap_err();
-            assert!(
-                matches!(error, HistoryError::Compacted { asked, oldest, current, epoch, .. }
-                    if (asked.get(), oldest.get(), current.get(), epoch.get()) == (1, 2, 5, 7)),
-                "{error}"
-            );
+            assert_matches!(error, HistoryError::Compacted { asked, oldest, current, epoch, .. }
+                    if (asked.get(), oldest.get(), current.get(), epoch.get()) == (1, 2, 5, 7));
         }
     }
 
@@ -224,23 +223,14 @@ mod tests {
                 (tail.len(), tail.oldest(), tail.current()),
                 (0, Version::new(2), Version::new(2))
             );
-            assert!(matches!(
-                between(&tail, 1, 2),
-                Err(HistoryError::Compacted { .. })
-            ));
+            assert_matches!(between(&tail, 1, 2), Err(HistoryError::Compacted { .. }));
         }
     }
 
     #[test]
     fn rejects_a_range_out_of_order() {
         let tail = tail(10, 10_000, 5);
-        assert!(matches!(
-            between(&tail, 3, 2),
-            Err(HistoryError::OutOfOrder { .. })
-        ));
-        assert!(matches!(
-            between(&tail, 3, 6),
-            Err(HistoryError::OutOfOrder { .. })
-        ));
+        assert_matches!(between(&tail, 3, 2), Err(HistoryError::OutOfOrder { .. }));
+        assert_matches!(between(&tail, 3, 6), Err(HistoryError::OutOfOrder { .. }));
     }
 }

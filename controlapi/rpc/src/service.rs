@@ -122,7 +122,6 @@ macro_rules! service {
 
         #[doc = concat!("The server of `", $name, "`.")]
         pub mod $server_module {
-            use std::convert::Infallible;
             use std::sync::Arc;
             use std::task::{Context, Poll};
 
@@ -227,10 +226,10 @@ macro_rules! service {
                 B::Error: Into<StdError> + Send + 'static,
             {
                 type Response = http::Response<tonic::body::Body>;
-                type Error = Infallible;
-                type Future = BoxFuture<Self::Response, Infallible>;
+                type Error = !;
+                type Future = BoxFuture<Self::Response, !>;
 
-                fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+                fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
                     Poll::Ready(Ok(()))
                 }
 

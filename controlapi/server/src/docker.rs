@@ -7,7 +7,6 @@
 
 mod shared_connection;
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::io;
 use std::os::unix::net::UnixListener;
@@ -241,7 +240,7 @@ impl Translator {
         call: Call,
         control: &OwnChannel,
         request: Request<Incoming>,
-    ) -> Result<Response<ResponseBody>, Infallible> {
+    ) -> Result<Response<ResponseBody>, !> {
         let mut request = request.map(axum::body::Body::new);
         let in_progress = call.client.begin();
         // An upgraded connection keeps this one, so that it is not closed as idle.

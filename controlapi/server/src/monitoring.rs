@@ -1,6 +1,5 @@
 //! Metrics and health over HTTP, for monitoring and load balancers: `/metrics`, `/healthz` and `/readyz`.
 
-use std::convert::Infallible;
 use std::future::ready;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -166,7 +165,7 @@ async fn serve(listener: TcpListener, answer: Arc<Answer>) {
     let visit = move |stream, _| {
         let answer = Arc::clone(&answer);
         let answer = service_fn(move |request: Request<Incoming>| {
-            ready(Ok::<_, Infallible>(answer(request.uri().path())))
+            ready(Ok::<_, !>(answer(request.uri().path())))
         });
         let mut http = http1::Builder::new();
         let serving = http

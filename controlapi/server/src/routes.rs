@@ -1,6 +1,5 @@
 //! Finds the gRPC service that a request is for.
 
-use std::convert::Infallible;
 use std::future::ready;
 
 use tonic::Status;
@@ -11,7 +10,7 @@ use tonic::server::NamedService;
 use tower::Service;
 
 /// The response to a request, once it is known. Errors are responses, too.
-pub(super) type Answer = BoxFuture<Response<Body>, Infallible>;
+pub(super) type Answer = BoxFuture<Response<Body>, !>;
 
 type Route = Box<dyn Fn(Request<Body>) -> Answer + Send + Sync>;
 

@@ -274,6 +274,7 @@ pub fn for_shell(text: &impl ToString) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::os::unix::net::UnixStream;
 
     use rustix::io::{FdFlags, fcntl_getfd};
@@ -308,7 +309,7 @@ mod tests {
         );
         let living = bind(&path).unwrap();
         let error = bind(&path).unwrap_err();
-        assert!(matches!(&error, BindError::InUse { .. }), "{error}");
+        assert_matches!(&error, BindError::InUse { .. });
         UnixStream::connect(&path).unwrap();
         drop(living);
     }
@@ -333,7 +334,7 @@ mod tests {
         let is_refused = |client| net::connect(client, &address).is_err();
         assert!(clients.iter().any(is_refused));
         assert!(is_open(&address).unwrap());
-        assert!(matches!(bind(&path), Err(BindError::InUse { .. })));
+        assert_matches!(bind(&path), Err(BindError::InUse { .. }));
         drop(listener);
         assert!(!is_open(&address).unwrap());
     }
@@ -343,7 +344,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("s");
         fs::write(&path, "letters").unwrap();
-        assert!(matches!(bind(&path), Err(BindError::NotASocket { .. })));
+        assert_matches!(bind(&path), Err(BindError::NotASocket { .. }));
         assert_eq!(fs::read(&path).unwrap(), b"letters");
 
         let path = directory.path().join("t");
@@ -361,7 +362,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let stranger = lock(directory.path(), LOCK_WAIT).unwrap();
         let error = lock(directory.path(), Duration::from_millis(50)).unwrap_err();
-        assert!(matches!(&error, BindError::Locked { .. }), "{error}");
+        assert_matches!(&error, BindError::Locked { .. });
         drop(stranger);
         drop(bind(&directory.path().join("s")).unwrap());
     }
@@ -372,9 +373,6 @@ mod tests {
         let room = PATH_BYTES_MAX - directory.path().as_os_str().len() - 1;
         drop(bind(&directory.path().join("x".repeat(room))).unwrap());
         let error = bind(&directory.path().join("x".repeat(room + 1))).unwrap_err();
-        assert!(
-            matches!(error, BindError::PathTooLong { bytes, .. } if bytes == PATH_BYTES_MAX + 1),
-            "{error}"
-        );
+        assert_matches!(error, BindError::PathTooLong { bytes, .. } if bytes == PATH_BYTES_MAX + 1);
     }
 }

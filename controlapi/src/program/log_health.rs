@@ -1,6 +1,5 @@
 //! Watches the health of the log and the store while the server runs. They report it only on request.
 
-use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 
@@ -39,10 +38,7 @@ pub(super) async fn failure(
 
 /// Reacts to a disk that hangs, to a state above its quota, and to a transaction that blocks all others. Run it on a thread that
 /// transactions cannot block.
-pub(super) async fn watch_for_stalls(
-    store: &Store<Orchestration>,
-    cluster: &Cluster,
-) -> Infallible {
+pub(super) async fn watch_for_stalls(store: &Store<Orchestration>, cluster: &Cluster) -> ! {
     tokio::select! {
         never = log_hanging_disk(store, cluster) => never,
         never = log_quota(store) => never,
@@ -51,7 +47,7 @@ pub(super) async fn watch_for_stalls(
 }
 
 /// Logs when the disk of the only manager hangs, and when it works again. With several managers, the replicated log does that.
-async fn log_hanging_disk(store: &Store<Orchestration>, cluster: &Cluster) -> Infallible {
+async fn log_hanging_disk(store: &Store<Orchestration>, cluster: &Cluster) -> ! {
     let mut is_logged = false;
     loop {
         sleep(ASK_EVERY).await;
@@ -73,7 +69,7 @@ async fn log_hanging_disk(store: &Store<Orchestration>, cluster: &Cluster) -> In
 }
 
 /// Logs when the state exceeds its quota, and when it no longer does.
-async fn log_quota(store: &Store<Orchestration>) -> Infallible {
+async fn log_quota(store: &Store<Orchestration>) -> ! {
     let mut is_logged = false;
     loop {
         sleep(ASK_EVERY).await;
@@ -88,7 +84,7 @@ async fn log_quota(store: &Store<Orchestration>) -> Infallible {
 }
 
 /// Hands over the leadership when a transaction blocks all others for too long.
-async fn step_down_when_wedged(store: &Store<Orchestration>, cluster: &Cluster) -> Infallible {
+async fn step_down_when_wedged(store: &Store<Orchestration>, cluster: &Cluster) -> ! {
     loop {
         sleep(ASK_EVERY).await;
         if let Some(member) = cluster.member()

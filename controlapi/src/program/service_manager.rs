@@ -1,6 +1,5 @@
 //! Tells systemd, if it has started the server, when that is ready and that it still works.
 
-use std::convert::Infallible;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::{env, io};
@@ -18,7 +17,7 @@ pub(super) async fn ready(store: &Store<Orchestration>) {
 }
 
 /// Tells that the server has started, and why it has no store. Units that follow it, and the boot, must not wait for an operator.
-pub(super) async fn idle(reason: &str) -> Infallible {
+pub(super) async fn idle(reason: &str) -> ! {
     tell(&NotifyState::Status(reason));
     tell(&NotifyState::Ready);
     feed_watchdog(|| true).await
@@ -30,7 +29,7 @@ pub(super) fn busy() {
     tell(&NotifyState::ExtendTimeoutUsec(300_000_000));
 }
 
-async fn feed_watchdog(works: impl Fn() -> bool) -> Infallible {
+async fn feed_watchdog(works: impl Fn() -> bool) -> ! {
     while let Some(limit) = watchdog_enabled()
         && works()
     {

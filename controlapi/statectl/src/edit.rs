@@ -124,6 +124,8 @@ pub(crate) fn conflict<K: Kind>(stored: &K, expected: u64) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use store_objects::wire::node_spec::Availability;
     use store_objects::wire::{Meta, Node, NodeSpec};
 
@@ -213,42 +215,36 @@ mod tests {
         let mut editor = Contended::new(0);
         drain(&mut editor, None).await.unwrap();
         let before = version(&editor.node);
-        assert!(matches!(
+        assert_matches!(
             drain(&mut editor, None).await.unwrap(),
             Edited::Unchanged(_)
-        ));
+        );
         assert_eq!(version(&editor.node), before);
     }
 
     #[tokio::test]
     async fn a_version_that_is_expected_must_be_there() {
         let error = drain(&mut Contended::new(0), Some(3)).await.unwrap_err();
-        assert!(
-            matches!(
-                error,
-                Error::Conflict {
-                    expected: 3,
-                    stored: 7,
-                    ..
-                }
-            ),
-            "{error}"
+        assert_matches!(
+            error,
+            Error::Conflict {
+                expected: 3,
+                stored: 7,
+                ..
+            }
         );
     }
 
     #[tokio::test]
     async fn a_version_that_goes_while_we_look_is_a_conflict() {
         let error = drain(&mut Contended::new(1), Some(7)).await.unwrap_err();
-        assert!(
-            matches!(
-                error,
-                Error::Conflict {
-                    expected: 7,
-                    stored: 8,
-                    ..
-                }
-            ),
-            "{error}"
+        assert_matches!(
+            error,
+            Error::Conflict {
+                expected: 7,
+                stored: 8,
+                ..
+            }
         );
     }
 
@@ -257,15 +253,12 @@ mod tests {
         let error = drain(&mut Contended::new(u32::MAX), None)
             .await
             .unwrap_err();
-        assert!(
-            matches!(
-                error,
-                Error::Busy {
-                    attempts: ATTEMPTS_MAX,
-                    ..
-                }
-            ),
-            "{error}"
+        assert_matches!(
+            error,
+            Error::Busy {
+                attempts: ATTEMPTS_MAX,
+                ..
+            }
         );
     }
 }

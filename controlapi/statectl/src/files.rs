@@ -2,7 +2,6 @@
 
 mod written;
 
-use std::convert::Infallible;
 use std::io::{self, Read};
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -24,9 +23,9 @@ pub(super) enum Source {
 }
 
 impl FromStr for Source {
-    type Err = Infallible;
+    type Err = !;
 
-    fn from_str(text: &str) -> Result<Self, Infallible> {
+    fn from_str(text: &str) -> Result<Self, !> {
         Ok(if text == "-" {
             Self::Input
         } else {
@@ -143,6 +142,8 @@ pub(super) fn yaml<T: DeserializeOwned>(text: &[u8]) -> Result<T, Wrong> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use store_objects::wire::ServiceSpec;
 
     use super::*;
@@ -299,6 +300,6 @@ replicated:
 
     #[test]
     fn a_hyphen_is_standard_input() {
-        assert!(matches!("-".parse(), Ok(Source::Input)));
+        assert_matches!("-".parse(), Ok(Source::Input));
     }
 }

@@ -4,7 +4,6 @@
 //! 2. [`Worker::open`] opens a session over a connection that uses the certificate. Now the node is READY, and gets tasks.
 //! 3. [`Worker::run`] sends heartbeats, receives tasks and their changes, and reports what the tasks do.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use control_rpc::dispatcher_client::DispatcherClient;
@@ -129,7 +128,7 @@ impl Worker {
         end
     }
 
-    async fn work(&mut self) -> Result<Infallible, Status> {
+    async fn work(&mut self) -> Result<!, Status> {
         let mut assignments = self.assignments().await?;
         let mut next_heartbeat = Instant::now();
         loop {

@@ -5,7 +5,6 @@
 mod receive;
 mod send;
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -116,7 +115,7 @@ async fn run(shared: &Arc<Shared>, beginning: oneshot::Receiver<()>, ended: ones
     _ = timeout(shared.target.options.farewell(), farewell).await;
 }
 
-async fn send_heartbeats(shared: &Shared, session: &Session) -> Infallible {
+async fn send_heartbeats(shared: &Shared, session: &Session) -> ! {
     loop {
         let began = Instant::now();
         let next = match shared.send_heartbeat(session).await {
@@ -134,7 +133,7 @@ async fn send_heartbeats(shared: &Shared, session: &Session) -> Infallible {
 }
 
 /// Ends the reads and the calls that have waited too long.
-async fn keep_deadlines(shared: &Shared) -> Infallible {
+async fn keep_deadlines(shared: &Shared) -> ! {
     loop {
         sleep(POLL / 2).await;
         let late = lock(&shared.mailbox).end_calls(Some(Instant::now()));
@@ -151,7 +150,7 @@ async fn keep_deadlines(shared: &Shared) -> Infallible {
 
 /// The leader ends the reads of frozen instances, and keeps the tables of instances and of mail small. Each instance closes the connection that it
 /// rarely needs.
-async fn sweep(shared: &Shared, session: &Session) -> Infallible {
+async fn sweep(shared: &Shared, session: &Session) -> ! {
     let target = &shared.target;
     let mut next_sweep = Instant::now();
     loop {

@@ -262,6 +262,7 @@ pub(super) fn await_lock(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt as _;
     use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -316,10 +317,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let first = StateDir::lock(dir.path()).unwrap();
         let error = StateDir::lock(dir.path()).unwrap_err();
-        assert!(
-            matches!(&error, StartError::Locked { holder: Some(id), .. } if *id == std::process::id()),
-            "{error}"
-        );
+        assert_matches!(&error, StartError::Locked { holder: Some(id), .. } if *id == std::process::id());
         assert!(
             error
                 .to_string()
@@ -358,10 +356,7 @@ mod tests {
         }
         // The kernel lets nobody, root included, make files in /proc.
         let error = StateDir::lock(Path::new("/proc/journal")).unwrap_err();
-        assert!(
-            matches!(&error, StartError::Io { path, .. } if path == "/proc/journal"),
-            "{error}"
-        );
+        assert_matches!(&error, StartError::Io { path, .. } if path == "/proc/journal");
     }
 
     /// If the lock file was a link, the journal followed it and overwrote the other file.

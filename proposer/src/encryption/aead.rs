@@ -16,7 +16,7 @@ pub(crate) type Tag = [u8; 16];
 #[derive(Debug)]
 pub(crate) struct Aead(
     #[cfg(feature = "encryption")] Box<aead::LessSafeKey>,
-    #[cfg(not(feature = "encryption"))] std::convert::Infallible,
+    #[cfg(not(feature = "encryption"))] !,
 );
 
 impl Aead {

@@ -1,6 +1,7 @@
 //! Damaged files: the journal cuts off a torn end. For any other damage, it fails with the file and offset, and never reads wrong
 //! data.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -380,10 +381,7 @@ fn a_damaged_saved_state_is_an_error_unless_the_log_reaches_back_to_an_older_one
     bytes[middle] ^= 1;
     fs::write(&state, &bytes).unwrap();
     let error = refused(dir);
-    assert!(
-        matches!(&error, StartError::Restore { path, .. } if Path::new(path) == state),
-        "{error:?}"
-    );
+    assert_matches!(&error, StartError::Restore { path, .. } if Path::new(path) == state);
 
     // Here the log is complete: the node crashed after saving the state, but before compacting the log.
     let image = Image::new();
@@ -409,10 +407,7 @@ fn a_complete_log_replaces_a_damaged_saved_state() {
     let newer = dir.join("state-00000000000000000061");
     fs::write(&newer, "damaged").unwrap();
     let error = refused(dir);
-    assert!(
-        matches!(&error, StartError::Restore { path, .. } if Path::new(path) == newer),
-        "{error:?}"
-    );
+    assert_matches!(&error, StartError::Restore { path, .. } if Path::new(path) == newer);
 }
 
 /// Regression: without its log, a directory that had been in use started empty.
@@ -498,7 +493,7 @@ fn a_start_does_without_damaged_files_before_the_saved_state_and_says_so() {
     assert!(damaged.starts_with(files[0].to_str().unwrap()), "{damaged}");
     assert_eq!(*missing, format!("{}: it is missing", files[2].display()));
     let history = journal.changes_between(Version::new(30), Version::new(ENTRIES + 3));
-    assert!(matches!(history, Err(HistoryError::Compacted { .. })));
+    assert_matches!(history, Err(HistoryError::Compacted { .. }));
     drop(journal);
     assert_eq!(log_files(dir.path()), files[3..]);
 }

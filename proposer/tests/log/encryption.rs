@@ -1,5 +1,6 @@
 //! Encrypted directories: keys, tampering, nonces and conversion. `torn.rs` and `raft_log.rs` have the crashes.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Read as _;
@@ -64,9 +65,9 @@ fn a_missing_key_a_wrong_key_and_a_torn_end_are_told_apart() {
     let bytes = fs::read(file).unwrap();
     fs::write(file, &bytes[..bytes.len() - 9]).unwrap();
     KEY.set(None);
-    assert!(matches!(refused(dir), StartError::MissingKey { .. }));
+    assert_matches!(refused(dir), StartError::MissingKey { .. });
     KEY.set(Some([8; 32].into()));
-    assert!(matches!(refused(dir), StartError::WrongKey { .. }));
+    assert_matches!(refused(dir), StartError::WrongKey { .. });
     assert!(!dir.join("lock").exists());
     encrypt();
     let (journal, recorder) = start(dir, &options()).unwrap();
@@ -118,10 +119,7 @@ fn a_changed_or_moved_record_with_right_checksums_is_tampering() {
         last[52..56].copy_from_slice(&header.to_le_bytes());
         fs::write(file, bytes).unwrap();
         let error = refused(dir.path());
-        assert!(
-            matches!(error, StartError::Tampered { offset, .. } if offset == at as u64),
-            "{error}"
-        );
+        assert_matches!(error, StartError::Tampered { offset, .. } if offset == at as u64);
     }
 }
 
@@ -136,7 +134,7 @@ fn a_plain_file_in_an_encrypted_directory_is_tampering() {
     for files in [log_files, saved_states] {
         let dir = recorded();
         fs::copy(&files(plain.path())[0], &files(dir.path())[0]).unwrap();
-        assert!(matches!(refused(dir.path()), StartError::Tampered { .. }));
+        assert_matches!(refused(dir.path()), StartError::Tampered { .. });
     }
 }
 

@@ -1,5 +1,6 @@
 //! `Faulty` injects the planned faults, and still keeps the contract towards its replica.
 
+use std::assert_matches;
 use std::sync::{Arc, mpsc};
 use std::thread;
 
@@ -144,7 +145,7 @@ fn a_proposal_with_an_unknown_outcome_may_still_be_applied() {
     let (faulty, recorder) = start(Plan::script([Fault::None, Fault::Hold]));
     let ids = submit(&faulty, &recorder, 0..4);
     faulty.lose(DropOutcome::Unknown, None);
-    assert!(matches!(recorder.wait(ids[1]), End::Unknown(_)));
+    assert_matches!(recorder.wait(ids[1]), End::Unknown(_));
     assert!(faulty.deliver());
     assert!(faulty.deliver());
     assert_eq!(recorder.wait(ids[2]), End::AppliedLate);
@@ -155,7 +156,7 @@ fn a_proposal_with_an_unknown_outcome_may_still_be_applied() {
     );
     submit(&faulty, &recorder, 5..7);
     assert_eq!(recorder.payloads(), blobs([0, 1, 2, 5, 6]));
-    assert!(matches!(recorder.wait(ids[3]), End::Unknown(_)));
+    assert_matches!(recorder.wait(ids[3]), End::Unknown(_));
     recorder.assert_kept();
 }
 

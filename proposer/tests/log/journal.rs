@@ -1,5 +1,6 @@
 //! Guarantees of a journal that the conformance suite does not cover.
 
+use std::assert_matches;
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -323,10 +324,7 @@ fn a_directory_is_locked_until_its_journal_is_dropped() {
     let dir = tempfile::tempdir().unwrap();
     let (journal, _recorder) = start(dir.path(), &options()).unwrap();
     let error = start(dir.path(), &options()).unwrap_err();
-    assert!(
-        matches!(error, StartError::Locked { holder: Some(id), .. } if id == std::process::id()),
-        "{error}"
-    );
+    assert_matches!(error, StartError::Locked { holder: Some(id), .. } if id == std::process::id());
     drop(journal);
     start(dir.path(), &options()).unwrap();
 }
@@ -385,10 +383,7 @@ fn a_replica_that_diverges_ends_the_log() {
     });
     let journal = Journal::open_or_create(dir.path(), options()).unwrap();
     let error = journal.start(Arc::new(replica)).unwrap_err();
-    assert!(
-        matches!(error, StartError::Incompatible { .. }),
-        "{error:?}"
-    );
+    assert_matches!(error, StartError::Incompatible { .. });
     assert!(error.to_string().contains(what), "{error}");
     assert_eq!(recorder.leading(), None);
 }

@@ -1,5 +1,6 @@
 //! The log of a cluster member: its content after any sequence of writes, restarts and crashes.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -302,7 +303,7 @@ fn a_missing_file_is_noticed() {
         copy(&dir, &work);
         fs::remove_file(work.join("log").join(missing.file_name().unwrap())).unwrap();
         let error = RaftLog::open(&work, &options()).unwrap_err();
-        assert!(matches!(error, StartError::Incomplete { .. }), "{error:?}");
+        assert_matches!(error, StartError::Incomplete { .. });
     }
 }
 

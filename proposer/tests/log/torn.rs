@@ -1,6 +1,7 @@
 //! Recovery after a crash, which can leave zeros ahead of the records and any subset of the last group's sectors. The journal
 //! cuts these off. A missing sector anywhere else is damage.
 
+use std::assert_matches;
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -187,10 +188,8 @@ fn a_missing_sector_before_a_later_group_is_damage() {
         bytes[sector.clone()].fill(0);
         fs::write(&file, &bytes).unwrap();
         let error = refused(&dir);
-        assert!(
-            matches!(&error, StartError::Damaged { path, .. } if Path::new(path) == file),
-            "{sector:?}: {error:?}"
-        );
+        assert_matches!(&error, StartError::Damaged { path, .. } if Path::new(path) == file,
+            "{sector:?}: {error:?}");
     }
 }
 
@@ -202,10 +201,7 @@ fn a_flipped_bit_in_the_last_group_is_damage() {
         let mut bytes = whole.clone();
         bytes[place] ^= 1 << (place % 8);
         fs::write(&file, &bytes).unwrap();
-        assert!(
-            matches!(refused(&dir), StartError::Damaged { .. }),
-            "{place}"
-        );
+        assert_matches!(refused(&dir), StartError::Damaged { .. }, "{place}");
     }
 }
 

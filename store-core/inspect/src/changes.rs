@@ -2,7 +2,6 @@
 //!
 //! Invariant: a heartbeat follows a recent [`Check`], and all changes up to the version of that check.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -126,7 +125,7 @@ pub(crate) fn body<S: Schema, F: Future<Output = Option<Check>> + Send>(
                 Item::Followed(other) => message(other.position(), None),
                 Item::Heartbeat(_) => keepalive.to_owned(),
             };
-            Some((Ok::<_, Infallible>(text), (source, message)))
+            Some((Ok::<_, !>(text), (source, message)))
         },
     ))
 }

@@ -1,6 +1,5 @@
 //! What the clients of a program's own routes see of a table.
 
-use std::convert::Infallible;
 use std::fmt;
 use std::future::pending;
 use std::sync::Arc;
@@ -150,7 +149,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
         });
         let events = stream::poll_fn(move |context| events.poll_recv(context));
         let events = stream::iter(["retry: 1000\n\n".to_owned()]).chain(events);
-        let body = Body::from_stream(events.map(Ok::<_, Infallible>));
+        let body = Body::from_stream(events.map(Ok::<_, !>));
         output::stream("text/event-stream", body)
     }
 

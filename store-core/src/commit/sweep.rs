@@ -5,7 +5,6 @@
 //! chain takes linear time. The order comes from a snapshot, but each deletion is checked in its own transaction.
 
 use std::collections::{HashMap, HashSet};
-use std::convert::Infallible;
 use std::fmt;
 use std::sync::Arc;
 
@@ -158,8 +157,7 @@ fn mark_before_portions<S: Schema, O: Kind<S>>(
         return Ok(false);
     }
     // The first portion checks the whole cascade. An error undoes the step.
-    let Err(trial) =
-        tx.step(|tx| Err::<Infallible, _>(tx.cascade_portion::<O>(object.key(), false)));
+    let Err(trial) = tx.step(|tx| Err::<!, _>(tx.cascade_portion::<O>(object.key(), false)));
     trial.map(drop)?;
     tx.mark_expiring::<O>(slot)?;
     // A table that is written by hand may not store the mark.

@@ -26,13 +26,11 @@ pub struct Batch<'a, S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>
     may_have_gap: bool,
 }
 
-type Never = std::convert::Infallible;
-
 struct Sent {
     steps: usize,
     /// Whether it changed anything. If not, the batch only waits until what it read is committed.
     changed: bool,
-    pending: Pending<(), Never>,
+    pending: Pending<(), !>,
 }
 
 /// What a batch committed.

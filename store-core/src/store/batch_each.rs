@@ -2,7 +2,6 @@
 //!
 //! Invariant: a committed item is never applied again, and each other item is in the error.
 
-use std::convert::Infallible;
 use std::fmt;
 
 use proposer::{AbortReason, Proposer};
@@ -29,7 +28,7 @@ pub enum EachError<E> {
         /// The items before `next` that have failed. The others before it are committed.
         failed: Vec<FailedItem<E>>,
         /// The failure of the transaction.
-        cause: TransactionError<Infallible>,
+        cause: TransactionError<!>,
     },
 }
 

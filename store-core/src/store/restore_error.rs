@@ -1,7 +1,5 @@
 //! The error of a restore.
 
-use std::convert::Infallible;
-
 use proposer::{AbortReason, RestoreError, Term};
 
 use crate::object::error::TransactionError;
@@ -15,7 +13,7 @@ pub enum RestoreStateError {
     Saved(#[from] RestoreError),
     /// The transaction was not committed.
     #[error("{}", not_committed(.0))]
-    Transaction(TransactionError<Infallible>),
+    Transaction(TransactionError<!>),
     /// The state is from another history, and the proposer's [`Cluster`](proposer::Cluster) has not raised its fencing token. Nothing was changed.
     #[error(
         "the cluster leads term {term}, but the history of the saved state may have used fencing tokens up to {passed}; implement `Quorum::raise_term` in the proposer"
@@ -28,14 +26,14 @@ pub enum RestoreStateError {
     },
 }
 
-impl From<TransactionError<Infallible>> for RestoreStateError {
-    fn from(error: TransactionError<Infallible>) -> Self {
+impl From<TransactionError<!>> for RestoreStateError {
+    fn from(error: TransactionError<!>) -> Self {
         Self::Transaction(error)
     }
 }
 
 /// Adapts the log's advice, which is meant for an ordinary transaction.
-fn not_committed(error: &TransactionError<Infallible>) -> String {
+fn not_committed(error: &TransactionError<!>) -> String {
     match error {
         TransactionError::Aborted(AbortReason::TooLarge { size, max }) => format!(
             "the backup differs from the current state by {size} bytes, and the log takes {max} at most; nothing was changed. Start a \

@@ -1,6 +1,5 @@
 //! The agent of the guide "Agents". Its arguments are the file with its token, and the URLs of the example `fleet`.
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::time::Duration;
 
@@ -55,7 +54,7 @@ pub(crate) fn connect(
     }))
 }
 
-pub(crate) async fn run(client: Client) -> Infallible {
+pub(crate) async fn run(client: Client) -> ! {
     tokio::spawn(send_heartbeats(client.clone()));
     loop {
         let Err(error) = work(&client).await;
@@ -77,7 +76,7 @@ async fn send_heartbeats(client: Client) {
     }
 }
 
-async fn work(client: &Client) -> Result<Infallible, Box<dyn Error + Send + Sync>> {
+async fn work(client: &Client) -> Result<!, Box<dyn Error + Send + Sync>> {
     let mut jobs = client.mirror::<Job>("/jobs").await?;
     loop {
         if jobs.is_current() {

@@ -1,5 +1,6 @@
 //! Batches: split at the limits, made of atomic steps, and reported exactly.
 
+use std::assert_matches;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
 use std::time::Duration;
@@ -109,7 +110,7 @@ fn an_error_of_the_closure_discards_only_the_open_transaction() {
         (error.committed.steps, error.committed.transactions),
         (200, 1)
     );
-    assert!(matches!(error.cause, TransactionError::Rejected(ref text) if text == "enough"));
+    assert_matches!(error.cause, TransactionError::Rejected(ref text) if text == "enough");
     assert_eq!(store.view().len::<Job>(), 200);
     create(&store, [job("after")]);
 }
@@ -138,11 +139,9 @@ fn an_aborted_transaction_is_reported_with_what_was_committed_before() {
             versions: Some((Version::new(1), Version::new(1)))
         }
     );
-    assert!(
-        matches!(
-            error.cause,
-            TransactionError::Aborted(AbortReason::NotLeader { .. })
-        ),
+    assert_matches!(
+        error.cause,
+        TransactionError::Aborted(AbortReason::NotLeader { .. }),
         "{error}"
     );
     assert_eq!(store.view().len::<Job>(), 1);
@@ -169,11 +168,9 @@ fn a_rejected_transaction_ends_the_batch() {
         .unwrap_err();
     assert_eq!(error.committed.steps, 1);
     assert_eq!(ids(store.view().find(Query::all())), ["a"]);
-    assert!(
-        matches!(
-            error.cause,
-            TransactionError::Aborted(AbortReason::TooManyChanges { changes: 3, max: 2 })
-        ),
+    assert_matches!(
+        error.cause,
+        TransactionError::Aborted(AbortReason::TooManyChanges { changes: 3, max: 2 }),
         "{error}"
     );
 }
@@ -192,15 +189,15 @@ fn items_too_large_for_the_log_are_returned_and_all_others_are_committed() {
     let large = "x".repeat(800);
     let items = ["a", &large, "b", "c"];
     let ended = store.batch_each(&items, |tx, id| tx.create(job(id)).map(drop));
-    assert!(matches!(
+    assert_matches!(
         failures(ended)[..],
         [(0, Rejected(CreateError::Exists { .. })), (1, TooLarge)]
-    ));
+    );
     assert_eq!(ids(store.view().find(Query::all())), ["a", "b", "c"]);
 
     store.close();
     let error = store.batch_each(&["d"], |tx, id| tx.create(job(id)).map(drop));
-    assert!(matches!(error, Err(EachError::Stopped { next: 0, cause, .. }) if cause.ends_writes()));
+    assert_matches!(error, Err(EachError::Stopped { next: 0, cause, .. }) if cause.ends_writes());
 }
 
 #[test]

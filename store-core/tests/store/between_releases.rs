@@ -6,6 +6,7 @@
     reason = "the tokens of `Snapshot::page` pass between releases, too"
 )]
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -215,7 +216,7 @@ fn open<S: Schema, O: Kind<S> + Job>(dir: &std::path::Path, position: &str) -> S
         Store::<S>::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap()).unwrap();
     let position = Some(position.parse().unwrap());
     let next = store.follow(Watch::everything()).after(position).recv();
-    assert!(matches!(next, Ok(Followed::Changes(batch)) if batch.events().len() == 1));
+    assert_matches!(next, Ok(Followed::Changes(batch)) if batch.events().len() == 1);
     Seen {
         pagers: pagers::<S, O>(&store.view()),
         digest: store.view().digest().to_string(),

@@ -1,5 +1,6 @@
 //! Limits on transactions in flight: writers wait at them without blocking anybody else.
 
+use std::assert_matches;
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
@@ -70,10 +71,7 @@ fn closing_the_store_releases_writers_that_wait_for_room() {
         store.close();
         for waiting in waiting {
             let end = waiting.join().unwrap();
-            assert!(
-                matches!(end, Err(TransactionError::Aborted(AbortReason::Stopped))),
-                "{end:?}"
-            );
+            assert_matches!(end, Err(TransactionError::Aborted(AbortReason::Stopped)));
         }
     });
 }
@@ -100,10 +98,7 @@ fn the_history_in_memory_is_also_limited_in_bytes() {
     let oldest = Version::new(16);
     assert!(store.watch_from(oldest, Watch::everything()).is_ok());
     let gone = store.watch_from(Version::new(15), Watch::everything());
-    assert!(
-        matches!(gone, Err(HistoryError::Compacted { .. })),
-        "{gone:?}"
-    );
+    assert_matches!(gone, Err(HistoryError::Compacted { .. }));
     // A transaction that is larger than the limit is not kept.
     let mut larger = job("larger");
     larger.name = "x".repeat(20_000);

@@ -1,5 +1,7 @@
 //! One program writes a journal, and another one with changed tables reads it. The tests of `proposer-raft` do the same on a cluster.
 
+use std::assert_matches;
+
 use crate::releases::run::{Found, compact, open, read, row, stored, write};
 use crate::releases::*;
 use proposer::{HistoryError, Version};
@@ -348,10 +350,7 @@ fn deletes_code<
             epoch: later.view().epoch(),
         };
         let resumed = later.watch_from(begin, Watch::everything());
-        assert!(
-            matches!(resumed, Err(HistoryError::Compacted { .. })),
-            "{resumed:?}"
-        );
+        assert_matches!(resumed, Err(HistoryError::Compacted { .. }));
 
         // A release with the old code makes a backup readable.
         let error = later.restore(backup.as_slice()).unwrap_err().to_string();

@@ -1,5 +1,6 @@
 //! Deleting by query: portions fit, other writers get their turns, and no object is read again and again.
 
+use std::assert_matches;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -204,7 +205,7 @@ fn objects_of_any_size_that_the_log_takes_are_deleted_and_watchers_get_them_whol
         for job in before.find(Query::<Job>::all()) {
             let batch = watch.recv().unwrap();
             let changes: Vec<_> = batch.iter().filter_map(Event::of::<Job>).collect();
-            assert!(matches!(changes[..], [Change::Deleted(old)] if old == job));
+            assert_matches!(changes[..], [Change::Deleted(old)] if old == job);
         }
     }
 }
@@ -278,10 +279,7 @@ fn one_portion_is_in_flight_and_an_error_counts_what_is_committed() {
     let Poll::Ready(Err(error)) = poll() else {
         panic!("the log has refused the second portion");
     };
-    assert!(matches!(
-        error.cause,
-        TransactionError::Aborted(AbortReason::Stopped)
-    ));
+    assert_matches!(error.cause, TransactionError::Aborted(AbortReason::Stopped));
     assert_eq!(
         (error.committed.steps, error.committed.transactions),
         (200, 1)

@@ -1,5 +1,7 @@
 //! Deprecated methods do what their replacements do.
 
+use std::assert_matches;
+
 use proposer::Loopback;
 use store_core::{Changes, Followed, HistoryError, Store, Watch};
 
@@ -16,7 +18,7 @@ fn a_store_that_names_its_log_opens_and_resumes_watches() {
     let second = create(&store, [job("b")]);
 
     let mut follow = store.follow_from(position, Watch::everything());
-    assert!(matches!(follow.recv(), Ok(Followed::Changes(batch)) if batch.version() == second));
+    assert_matches!(follow.recv(), Ok(Followed::Changes(batch)) if batch.version() == second);
     let resumed = store.watch_from_version(first, Watch::everything());
     assert_eq!(resumed.unwrap().recv().unwrap().version(), second);
 
@@ -24,5 +26,5 @@ fn a_store_that_names_its_log_opens_and_resumes_watches() {
     other.save(&mut saved).unwrap();
     store.restore(saved.as_slice()).unwrap();
     let gone = store.watch_from_version(second, Watch::everything());
-    assert!(matches!(gone, Err(HistoryError::Compacted { .. })));
+    assert_matches!(gone, Err(HistoryError::Compacted { .. }));
 }

@@ -111,7 +111,7 @@ impl Fixture {
                     tx.delete::<UsesStoreOnDrop>(&(*id).to_owned()).unwrap();
                 }
             }
-            Ok::<_, std::convert::Infallible>(())
+            Ok::<_, !>(())
         });
         self.log.commit(1);
         pending.wait().unwrap();

@@ -1,5 +1,7 @@
 //! `batch_each` commits each item once, or names it in its error.
 
+use std::assert_matches;
+
 use proposer::Loopback;
 use proposer::testing::{Minimal, Random, for_each_seed};
 use serde::{Deserialize, Serialize};
@@ -97,6 +99,6 @@ fn an_item_with_too_many_changes_does_not_stop_the_others() {
             .map(drop)
         })
     });
-    assert!(matches!(failures(ended)[..], [(1, ItemError::TooLarge)]));
+    assert_matches!(failures(ended)[..], [(1, ItemError::TooLarge)]);
     assert_eq!(store.view().len::<Host>(), 5);
 }

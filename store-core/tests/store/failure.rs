@@ -1,5 +1,6 @@
 //! What writers, watchers and readers hear when the log fails.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use crate::support::manual::Manual;
@@ -24,15 +25,9 @@ fn everybody_hears_why_the_log_has_failed() {
     log.replica().end(reason.clone());
     assert_eq!(store.failure(), Some(reason.clone()));
     let end = in_flight.wait().unwrap_err();
-    assert!(
-        matches!(&end, TransactionError::Unknown { reason: why, .. } if *why == reason),
-        "{end:?}"
-    );
+    assert_matches!(&end, TransactionError::Unknown { reason: why, .. } if *why == reason);
     let later = store.update(|tx| tx.create(job("b"))).unwrap_err();
-    assert!(
-        matches!(&later, TransactionError::Aborted(why) if *why == reason),
-        "{later:?}"
-    );
+    assert_matches!(&later, TransactionError::Aborted(why) if *why == reason);
     let closed = Closed {
         reason: reason.clone(),
     };
@@ -66,7 +61,7 @@ fn a_wait_for_a_version_can_have_a_time_limit() {
     assert_eq!(wait(1, Duration::ZERO), Ok(()));
     store.close();
     let closed = wait(2, Duration::MAX).unwrap_err();
-    assert!(matches!(closed, WaitTimeoutError::Closed(_)), "{closed:?}");
+    assert_matches!(closed, WaitTimeoutError::Closed(_));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! A store on `proposer::Follower`, whose transport loses, repeats and reorders what it carries.
 
+use std::assert_matches;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::task::{Context, Wake};
@@ -62,23 +63,17 @@ fn a_refusal_changes_nothing() {
     log.apply(&a).unwrap();
     let with_payload = |payload| Change { payload, ..b };
     let damaged = log.apply(&with_payload(vec![0xff; 9])).unwrap_err();
-    assert!(matches!(damaged, FollowError::Decode(_)), "{damaged}");
+    assert_matches!(damaged, FollowError::Decode(_));
     assert!(!damaged.needs_saved_state());
     let diverged = log.apply(&with_payload(a.payload)).unwrap_err();
-    assert!(matches!(diverged, FollowError::Diverged(_)), "{diverged}");
+    assert_matches!(diverged, FollowError::Diverged(_));
     let older = log.restore(&*empty).unwrap_err();
-    assert!(
-        matches!(older, FollowError::Restore(RestoreError::Older { .. })),
-        "{older}"
-    );
+    assert_matches!(older, FollowError::Restore(RestoreError::Older { .. }));
     // The next version, but of a store that has begun again.
     let other = LocalStore::new(Loopback::new()).unwrap();
     commit(&other, "x");
     let foreign = log.apply(&commit(&other, "y")).unwrap_err();
-    assert!(
-        matches!(foreign, FollowError::OtherEpoch { .. }),
-        "{foreign}"
-    );
+    assert_matches!(foreign, FollowError::OtherEpoch { .. });
 
     assert_eq!(log.apply(&b).unwrap(), Received::Applied);
     assert_eq!(copy.view().digest(), original.view().digest());
@@ -91,7 +86,7 @@ fn a_watch_from_before_the_saved_state_is_compacted() {
     create(&original, [job("b")]);
     log.restore(&*saved(&original)).unwrap();
     let error = copy.watch_from(first, Watch::everything()).unwrap_err();
-    assert!(matches!(error, HistoryError::Compacted { .. }), "{error}");
+    assert_matches!(error, HistoryError::Compacted { .. });
 }
 
 #[test]
@@ -112,7 +107,7 @@ fn a_waker_may_close_the_store() {
     );
     log.apply(&commit(&original, "a")).unwrap();
     let closed = log.apply(&commit(&original, "b")).unwrap_err();
-    assert!(matches!(closed, FollowError::Closed), "{closed}");
+    assert_matches!(closed, FollowError::Closed);
 }
 
 /// The original is reopened, and restores its own and foreign states. The follower may only ever show states of the original, in order.

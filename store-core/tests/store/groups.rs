@@ -1,5 +1,6 @@
 //! Groups of a replica's own transactions: each is applied separately, but waiters are notified together.
 
+use std::assert_matches;
 use std::future::Future;
 use std::iter;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -60,10 +61,10 @@ fn a_group_stops_after_a_rejected_transaction() {
     let applied = log.replica().apply_group(&mut group);
     assert_eq!((applied, group.len()), (Applied::Skipped, 2));
     assert_eq!(version(first.wait()), Some(1));
-    assert!(matches!(
+    assert_matches!(
         third.wait(),
         Err(TransactionError::Aborted(AbortReason::Superseded))
-    ));
+    );
     // It belongs to the same leadership attempt as the skipped one.
     assert_eq!(log.replica().apply_group(&mut group), Applied::Skipped);
     assert!(second.wait().is_err());

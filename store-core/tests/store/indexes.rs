@@ -1,5 +1,6 @@
 //! Indexes: longest-prefix match, counts, keys of any shape, and adding and dropping indexes.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use crate::support::*;
@@ -156,14 +157,14 @@ fn a_key_may_have_at_most_64_kib() {
     assert_eq!(ids(view.find(BY_NAME.eq(&longest))), ["99"]);
     view.check_invariants();
     let too_long = store.update(|tx| tx.create(named("x", &format!("{longest}k"), &[])).map(drop));
-    assert!(matches!(
+    assert_matches!(
         too_long,
         Err(TransactionError::Rejected(CreateError::KeyTooLong {
             index: "name",
             bytes: 65_537,
             ..
         }))
-    ));
+    );
     store
         .update(|tx| {
             (0..20).try_for_each(|number| tx.delete::<Job>(&format!("{number:02}")).map(drop))
@@ -240,13 +241,13 @@ fn adding_a_unique_index_fails_if_keys_are_not_unique() {
     );
     store.add_index(BY_TITLE).unwrap();
     let conflict = store.update(|tx| tx.create(named("c", "one", &[])).map(drop));
-    assert!(matches!(
+    assert_matches!(
         conflict,
         Err(TransactionError::Rejected(CreateError::Conflict {
             index: "name",
             ..
         }))
-    ));
+    );
 }
 
 #[test]

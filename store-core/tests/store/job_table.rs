@@ -1,5 +1,6 @@
 //! The table of a job queue: compound indexes, an enum as a key, expiry, and a rule that refuses deletions.
 
+use std::assert_matches;
 use std::cmp::Reverse;
 use std::ops::Bound;
 use std::time::{Duration, SystemTime};
@@ -150,7 +151,7 @@ fn a_refused_deletion_undoes_its_portion() {
     let store = store_with(&[State::Ready, State::Running].map(|state| ("a", state, 0, None)));
     let left = store.update(|tx| {
         let refused = tx.delete_portion(Query::<Job>::all());
-        assert!(matches!(refused, Err(DeleteError::Rule(_))));
+        assert_matches!(refused, Err(DeleteError::Rule(_)));
         Ok::<_, DeleteError>((tx.len::<Job>(), tx.changes().len()))
     });
     assert_eq!(left.unwrap().value, (2, 0));

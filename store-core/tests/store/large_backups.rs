@@ -1,5 +1,6 @@
 //! The memory and the size limit of a restore, and the way around that limit.
 
+use std::assert_matches;
 use std::fs;
 use std::sync::Arc;
 
@@ -147,7 +148,7 @@ fn a_journal_begins_with_a_backup_only_in_an_empty_directory() {
         || Journal::open_or_create_encrypted(&dir, JournalOptions::default(), &key).unwrap();
     let bootstrap = || Store::<Runner>::new(journal().bootstrap_from(&file));
     fs::write(&file, &saved(&origin)[..100]).unwrap();
-    assert!(matches!(bootstrap(), Err(StartError::Restore { .. })));
+    assert_matches!(bootstrap(), Err(StartError::Restore { .. }));
 
     fs::write(&file, saved(&origin)).unwrap();
     let store = bootstrap().unwrap();
@@ -156,7 +157,7 @@ fn a_journal_begins_with_a_backup_only_in_an_empty_directory() {
     assert!(store.leading_term() > origin.leading_term());
     create(&store, [job("c")]);
     store.close();
-    assert!(matches!(bootstrap(), Err(StartError::Incompatible { .. })));
+    assert_matches!(bootstrap(), Err(StartError::Incompatible { .. }));
     assert_eq!(
         Store::<Runner>::new(journal()).unwrap().view().len::<Job>(),
         3

@@ -1,5 +1,6 @@
 //! After a part of a history was lost, its versions never look current again.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -58,8 +59,9 @@ fn versions_of_a_lost_store_are_not_used_again() {
                         .and_then(|at| store.watch_from(at, Watch::everything())),
                     store.watch_from(version, Watch::everything()),
                 ] {
-                    assert!(
-                        matches!(resumed, Err(HistoryError::Compacted { .. })),
+                    assert_matches!(
+                        resumed,
+                        Err(HistoryError::Compacted { .. }),
                         "{version}: {resumed:?}"
                     );
                 }

@@ -1,5 +1,7 @@
 //! Transactions that mix operations, and what they return.
 
+use std::assert_matches;
+
 use crate::support::*;
 use store_core::{Read as _, TransactionError, Watch, WriteError};
 
@@ -30,10 +32,7 @@ fn all_operations_share_an_error_type() {
         Ok::<_, WriteError>(())
     });
     let error = error.unwrap_err();
-    assert!(
-        matches!(error, TransactionError::Rejected(WriteError::Delete(_))),
-        "{error}"
-    );
+    assert_matches!(error, TransactionError::Rejected(WriteError::Delete(_)));
     let own = || -> Result<(), Box<dyn std::error::Error>> {
         store.update(|_| Err::<(), _>(WriteError::Other("no worker".into())))?;
         Ok(())

@@ -1,5 +1,6 @@
 //! A store on a proposer that has only the required methods. It still knows its role, its term, its limit and whether it has a state.
 
+use std::assert_matches;
 use std::fs::File;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
@@ -98,21 +99,18 @@ fn a_follower_that_has_received_nothing_has_no_state() {
     let (copy, _) = mirror(false);
     assert!(!copy.view().has_state());
     let stale = copy.backup().allow_stale().to_file(&file).wait();
-    assert!(matches!(stale, Err(BackupError::NoState)), "{stale:?}");
+    assert_matches!(stale, Err(BackupError::NoState));
     let kept = check_backup::<Runner>(File::open(&file).unwrap(), None);
     assert_eq!(kept.unwrap().objects(), 1);
     let error = copy
         .watch_from(Version::ZERO, Watch::everything())
         .unwrap_err();
-    assert!(matches!(error, HistoryError::NoState), "{error}");
+    assert_matches!(error, HistoryError::NoState);
 
     // A closed leader still answers a transaction without changes, but a follower's state was never the newest.
     copy.close();
     let read = copy.update(|tx| Ok::<_, ()>(tx.len::<Job>())).unwrap_err();
-    assert!(matches!(
-        read,
-        TransactionError::Aborted(AbortReason::Stopped)
-    ));
+    assert_matches!(read, TransactionError::Aborted(AbortReason::Stopped));
     assert!(copy.wait_for(Version::ZERO).wait().is_err());
 }
 
@@ -149,7 +147,7 @@ fn the_term_follows_the_calls_of_the_proposer() {
     let mut closed = Box::pin(copy.wait_for_other_term(None));
     assert!(poll(&mut closed).is_pending());
     copy.close();
-    assert!(matches!(poll(&mut closed), Poll::Ready(Err(_))));
+    assert_matches!(poll(&mut closed), Poll::Ready(Err(_)));
 }
 
 /// Elects, restores, and moves to a new store from a backup, with a clock that stands still.
@@ -213,10 +211,7 @@ fn batches_and_deletions_fit_a_limit_that_is_declared_or_only_enforced() {
     for open in [&declared as &dyn Fn(&str) -> _, &enforced] {
         let store = open("batch").unwrap();
         let ended = store.batch_each(&jobs, |tx, job| tx.create(job.clone()).map(drop));
-        assert!(matches!(
-            failures(ended)[..],
-            [(9, store_core::ItemError::TooLarge)]
-        ));
+        assert_matches!(failures(ended)[..], [(9, store_core::ItemError::TooLarge)]);
         assert_eq!(store.view().len::<Job>(), 29);
         let limit = store.update(|tx| Ok::<_, ()>(tx.bytes_max()));
         assert_eq!(limit.unwrap().value, Some(LIMIT));
@@ -256,12 +251,9 @@ fn the_first_write_has_the_usual_limit_but_a_first_restore_has_not() {
     };
     let store = LocalStore::new(Journal::open_or_create(&directory, options).unwrap()).unwrap();
     let error = store.update(|tx| tx.create(large(1, LIMIT))).unwrap_err();
-    assert!(
-        matches!(
-            error,
-            TransactionError::Aborted(AbortReason::TooLarge { .. })
-        ),
-        "{error}"
+    assert_matches!(
+        error,
+        TransactionError::Aborted(AbortReason::TooLarge { .. })
     );
     create(&original, [large(1, LIMIT)]);
     store.restore(&*saved(&original)).unwrap();

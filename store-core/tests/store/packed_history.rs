@@ -1,5 +1,6 @@
 //! A packed history frees its objects, and gives watches the same events.
 
+use std::assert_matches;
 use std::iter::from_fn;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -67,10 +68,7 @@ fn packed_transactions_are_evicted_and_followed_by_live_ones() {
     let versions = [(); 3].map(|()| watch.recv().unwrap().version().get());
     assert_eq!(versions, [299, 300, 301]);
     assert_eq!(past(&store, 291).unwrap().len(), 10);
-    assert!(matches!(
-        past(&store, 290),
-        Err(HistoryError::Compacted { .. })
-    ));
+    assert_matches!(past(&store, 290), Err(HistoryError::Compacted { .. }));
 }
 
 /// It stored each object twice, also those that the state or a snapshot still had.

@@ -1,6 +1,7 @@
 //! The commit pipeline: transactions build on the newest state, commit in order, and are aborted together with all later
 //! ones. No result based on uncommitted data is ever returned.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::mpsc;
 use std::task::{Context, Poll, Waker};
@@ -73,20 +74,14 @@ fn an_aborted_transaction_aborts_all_later_ones() {
         .collect();
     log.drop_after(2, false);
     let last = pending.pop().unwrap().wait();
-    assert!(
-        matches!(
-            last,
-            Err(TransactionError::Aborted(AbortReason::Superseded))
-        ),
-        "{last:?}"
+    assert_matches!(
+        last,
+        Err(TransactionError::Aborted(AbortReason::Superseded))
     );
     let third = pending.pop().unwrap().wait();
-    assert!(
-        matches!(
-            third,
-            Err(TransactionError::Aborted(AbortReason::NotLeader { .. }))
-        ),
-        "{third:?}"
+    assert_matches!(
+        third,
+        Err(TransactionError::Aborted(AbortReason::NotLeader { .. }))
     );
     store.check_invariants();
 
@@ -107,10 +102,7 @@ fn an_unknown_outcome_is_reported() {
     let pending = submit(&store, "a");
     log.drop_after(0, true);
     let error = pending.wait().unwrap_err();
-    assert!(
-        matches!(error, TransactionError::Unknown { version, .. } if version == Version::new(1)),
-        "{error}"
-    );
+    assert_matches!(error, TransactionError::Unknown { version, .. } if version == Version::new(1));
 }
 
 #[test]
@@ -143,10 +135,10 @@ fn a_rejection_based_on_uncommitted_data_waits() {
         "the conflicting object is not committed yet"
     );
     log.commit(1);
-    assert!(matches!(
+    assert_matches!(
         rejected.wait(),
         Err(TransactionError::Rejected(CreateError::Exists { .. }))
-    ));
+    );
 }
 
 #[test]
@@ -157,11 +149,12 @@ fn a_result_based_on_aborted_data_is_not_returned() {
     let (mut seen, other) = (read(), read());
     assert!(!has_ended(&mut seen));
     log.drop_after(0, false);
-    assert!(
-        matches!(seen.wait(), Err(TransactionError::Aborted(_))),
+    assert_matches!(
+        seen.wait(),
+        Err(TransactionError::Aborted(_)),
         "the transaction that it read was aborted"
     );
-    assert!(matches!(other.wait(), Err(TransactionError::Aborted(_))));
+    assert_matches!(other.wait(), Err(TransactionError::Aborted(_)));
     assert_eq!(read().wait().unwrap().value, 0);
 }
 
@@ -224,10 +217,10 @@ fn a_transaction_of_another_leader_aborts_those_in_flight() {
         log.replica().apply(log.proposals()[0].clone()),
         Applied::Skipped
     );
-    assert!(matches!(
+    assert_matches!(
         mine.wait(),
         Err(TransactionError::Aborted(AbortReason::Superseded))
-    ));
+    );
     store.check_invariants();
 }
 
@@ -275,12 +268,9 @@ fn own_transactions_in_wrong_order_are_skipped_on_every_replica() {
         );
     }
     for ended in [first.wait(), second.wait()] {
-        assert!(
-            matches!(
-                ended,
-                Err(TransactionError::Aborted(AbortReason::Superseded))
-            ),
-            "{ended:?}"
+        assert_matches!(
+            ended,
+            Err(TransactionError::Aborted(AbortReason::Superseded))
         );
     }
     store.check_invariants();
@@ -381,15 +371,12 @@ fn closing_the_store_ends_transactions_in_flight() {
     let pending = submit(&store, "a");
     let wait = store.wait_for(Version::new(1));
     store.close();
-    assert!(matches!(
-        pending.wait(),
-        Err(TransactionError::Unknown { .. })
-    ));
+    assert_matches!(pending.wait(), Err(TransactionError::Unknown { .. }));
     assert!(wait.wait().is_err());
-    assert!(matches!(
+    assert_matches!(
         submit(&store, "b").wait(),
         Err(TransactionError::Aborted(AbortReason::Stopped))
-    ));
+    );
 }
 
 #[test]
@@ -459,8 +446,6 @@ fn a_transaction_is_proposed_only_in_the_term_in_which_it_has_begun() {
         tx.create(job("a")).map(drop)
     });
     created.unwrap();
-    assert!(
-        matches!(terms[..], [first, second] if first < second),
-        "{terms:?}"
-    );
+    assert_matches!(terms[..], [first, second] if first < second,
+        "{terms:?}");
 }

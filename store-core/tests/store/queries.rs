@@ -1,5 +1,6 @@
 //! What queries find, and in which order.
 
+use std::assert_matches;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -250,7 +251,7 @@ fn a_page_token_belongs_to_its_version() {
         .view()
         .page(Query::<Job>::all(), 2, Some(&token))
         .unwrap_err();
-    assert!(matches!(other, PageError::OtherVersion { .. }), "{other}");
+    assert_matches!(other, PageError::OtherVersion { .. });
 
     // The same version of another history is another state.
     let mut options = options();
@@ -260,7 +261,7 @@ fn a_page_token_belongs_to_its_version() {
     let view = stranger.view();
     assert_eq!(view.version(), token.version());
     let other = view.page(Query::<Job>::all(), 2, Some(&token)).unwrap_err();
-    assert!(matches!(other, PageError::OtherVersion { .. }), "{other}");
+    assert_matches!(other, PageError::OtherVersion { .. });
 
     for text in [
         "",

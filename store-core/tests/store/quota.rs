@@ -1,5 +1,6 @@
 //! The quota at its edges. The simulation has transactions in flight, followers and elections.
 
+use std::assert_matches;
 use std::sync::{Arc, LazyLock};
 
 use proposer::{Journal, JournalOptions, Loopback};
@@ -24,13 +25,13 @@ fn a_longer_version_is_no_growth_but_a_longer_field_is() {
     }
     assert!(store.stats().state_bytes > before);
     let refused = store.update(|tx| tx.modify::<Job>(&"a".into(), |job| job.name.push('x')));
-    assert!(matches!(
+    assert_matches!(
         refused,
         Err(TransactionError::Aborted(AbortReason::OverQuota {
             quota: 0,
             ..
         }))
-    ));
+    );
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Regression tests. Each comment describes the defect that was fixed.
 
-use std::convert::Infallible;
+use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -107,8 +107,9 @@ fn a_batch_does_not_return_a_rejection_based_on_uncommitted_data() {
         step
     });
     let error = result.unwrap_err().cause;
-    assert!(
-        matches!(error, TransactionError::Aborted(_)),
+    assert_matches!(
+        error,
+        TransactionError::Aborted(_),
         "the rejection is based on an aborted transaction: {error:?}"
     );
 }
@@ -143,7 +144,7 @@ fn a_batch_without_a_change_reports_no_transaction() {
     let report = store
         .batch(|batch| {
             let _ = batch.step(|tx| tx.create(job("a")).map(drop));
-            Ok::<_, Infallible>(())
+            Ok::<_, !>(())
         })
         .unwrap();
     assert_eq!(report, BatchReport::default());
@@ -155,13 +156,10 @@ fn a_reader_of_an_aborted_transaction_may_retry() {
     for unknown in [true, false] {
         let (store, log) = manual();
         let _author = store.submit(|tx| tx.create(job("a")).map(drop));
-        let reader = store.submit(|tx| Ok::<_, Infallible>(tx.len::<Job>()));
+        let reader = store.submit(|tx| Ok::<_, !>(tx.len::<Job>()));
         log.drop_after(0, unknown);
         let error = reader.wait().unwrap_err();
-        assert!(
-            matches!(error, TransactionError::Aborted(AbortReason::Superseded)),
-            "{error}"
-        );
+        assert_matches!(error, TransactionError::Aborted(AbortReason::Superseded));
     }
 }
 
@@ -179,12 +177,12 @@ fn a_follower_says_that_it_does_not_lead_during_an_apply() {
             follower_log.replica().apply(entry.clone()),
             Applied::Accepted
         );
-        Ok::<_, Infallible>(tx.len::<Job>())
+        Ok::<_, !>(tx.len::<Job>())
     });
-    assert!(matches!(
+    assert_matches!(
         read.wait(),
         Err(TransactionError::Aborted(AbortReason::NotLeader { .. }))
-    ));
+    );
 }
 
 /// An update that was read back from the log had no old object. So a resumed query watch did not learn that an object had
@@ -344,10 +342,10 @@ fn a_nested_transaction_is_rejected_even_through_another_store() {
         let outcome = catch_unwind(AssertUnwindSafe(|| {
             let _pending = a.submit(|_| {
                 let _pending = b.submit(|_| {
-                    let _pending = a.submit(|_| Ok::<_, Infallible>(()));
-                    Ok::<_, Infallible>(())
+                    let _pending = a.submit(|_| Ok::<_, !>(()));
+                    Ok::<_, !>(())
                 });
-                Ok::<_, Infallible>(())
+                Ok::<_, !>(())
             });
         }));
         reported.send(outcome.is_err()).unwrap();

@@ -1,7 +1,7 @@
 //! Regression tests of edge cases: damaged saved states, panics, and wakers that use the store. Each comment describes
 //! the defect.
 
-use std::convert::Infallible;
+use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -108,13 +108,14 @@ fn the_store_survives_a_panic_in_propose() {
     std::thread::spawn(move || {
         reported.send(
             reader
-                .update(|tx| Ok::<_, Infallible>(tx.len::<Job>()))
+                .update(|tx| Ok::<_, !>(tx.len::<Job>()))
                 .map(|done| done.value),
         )
     });
     let read = hears.recv_timeout(PATIENCE);
-    assert!(
-        matches!(read, Ok(Ok(0))),
+    assert_matches!(
+        read,
+        Ok(Ok(0)),
         "nothing is in flight, so a read does not wait: {read:?}"
     );
     assert_eq!(store.stats().in_flight, 0);
@@ -173,10 +174,7 @@ fn waiters_are_notified_even_if_the_log_panics_in_stop() {
     let (tell, reported) = mpsc::channel();
     thread::spawn(move || tell.send(pending.wait()));
     let end = reported.recv_timeout(PATIENCE);
-    assert!(
-        matches!(end, Ok(Err(TransactionError::Unknown { .. }))),
-        "{end:?}"
-    );
+    assert_matches!(end, Ok(Err(TransactionError::Unknown { .. })));
 }
 
 /// A task that drops its handle of the store when it is woken.
@@ -218,7 +216,7 @@ fn a_panicking_step_is_undone() {
                     panic!("in the step")
                 })
             }));
-            Ok::<_, Infallible>(())
+            Ok::<_, !>(())
         })
         .unwrap();
     assert_eq!(store.view().len::<Job>(), 0);
@@ -238,7 +236,7 @@ fn a_panicking_waker_does_not_affect_other_waiters() {
             .is_pending()
     );
     let author = store.submit(|tx| tx.create(job("a")).map(drop));
-    let reader = store.submit(|tx| Ok::<_, Infallible>(tx.len::<Job>()));
+    let reader = store.submit(|tx| Ok::<_, !>(tx.len::<Job>()));
     log.commit(1);
     let (tell, reported) = mpsc::channel();
     thread::spawn(move || {
@@ -271,7 +269,7 @@ fn a_panicking_waker_does_not_affect_other_waiters_of_its_kind() {
     let (store, log) = manual();
     let waits = [(); 3].map(|()| store.wait_for(Version::new(1)));
     let _author = store.submit(|tx| tx.create(job("a")).map(drop));
-    let reads = [(); 3].map(|()| store.submit(|tx| Ok::<_, Infallible>(tx.len::<Job>())));
+    let reads = [(); 3].map(|()| store.submit(|tx| Ok::<_, !>(tx.len::<Job>())));
     let ([wait, mut bad_wait, last_wait], [read, mut bad_read, last_read]) = (waits, reads);
     let panics = panics_when_woken();
     let mut context = Context::from_waker(&panics);
@@ -342,7 +340,7 @@ fn a_panicking_waker_does_not_hide_that_others_were_aborted() {
     assert!(polled.is_pending());
     log.drop_after(0, false);
     let end = other.wait();
-    assert!(matches!(end, Err(TransactionError::Aborted(_))), "{end:?}");
+    assert_matches!(end, Err(TransactionError::Aborted(_)));
 }
 
 /// While the log did not respond, every reader that gave up waiting left a ticket behind.
@@ -358,10 +356,10 @@ fn a_reader_that_gives_up_waiting_leaves_nothing_behind() {
     let task = Arc::new(Task);
     let waker = Waker::from(Arc::clone(&task));
     let mut context = Context::from_waker(&waker);
-    let mut patient = store.submit(|tx| Ok::<_, Infallible>(tx.len::<Job>()));
+    let mut patient = store.submit(|tx| Ok::<_, !>(tx.len::<Job>()));
     assert!(Pin::new(&mut patient).poll(&mut context).is_pending());
     for _ in 0..10_000 {
-        let mut read = store.submit(|tx| Ok::<_, Infallible>(tx.len::<Job>()));
+        let mut read = store.submit(|tx| Ok::<_, !>(tx.len::<Job>()));
         assert!(Pin::new(&mut read).poll(&mut context).is_pending());
     }
     // Each ticket holds a clone of the waker, so the clones count the tickets.

@@ -1,5 +1,6 @@
 //! Restarts: a store with a journal is closed and opened again, and watches resume, as far back as the log reaches.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -182,11 +183,8 @@ fn after_a_restart_a_version_from_before_a_restore_is_rejected() {
             .and_then(|at| store.watch_from(at, Watch::everything()))
     };
     let gone = within(1).expect_err("it belongs to the previous epoch");
-    assert!(
-        matches!(gone, HistoryError::Compacted { asked, epoch, .. }
-            if (asked.get(), epoch) == (1, store.view().epoch())),
-        "{gone}"
-    );
+    assert_matches!(gone, HistoryError::Compacted { asked, epoch, .. }
+            if (asked.get(), epoch) == (1, store.view().epoch()));
     assert_eq!(drain(&mut within(2).unwrap()), ["3: -b", "4: +c"]);
     let mut through_it = store
         .watch_from(Version::new(1), Watch::everything())

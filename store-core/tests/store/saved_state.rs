@@ -1,5 +1,6 @@
 //! Saved states: restoring one gives exactly what was saved, or a clear error.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use crate::support::manual::Manual;
@@ -88,10 +89,7 @@ fn objects_from_elsewhere_keep_their_versions_and_must_not_conflict() {
 
     objects.push(objects[0].clone());
     let error = target.restore_objects(last, objects).unwrap_err();
-    assert!(
-        matches!(error, RestoreStateError::Saved(RestoreError::Object(_))),
-        "{error}"
-    );
+    assert_matches!(error, RestoreStateError::Saved(RestoreError::Object(_)));
     assert_eq!(target.view().digest(), source.view().digest());
 }
 

@@ -1,5 +1,7 @@
 //! A transaction without changes does not answer from a state that may be old.
 
+use std::assert_matches;
+
 use proposer::AbortReason;
 use store_core::{Read as _, Store, TransactionError};
 
@@ -20,12 +22,9 @@ fn a_follower_returns_no_outcome_of_a_closure() {
             store.update_in_new_epoch(|_| result).unwrap_err(),
             batch.unwrap_err().cause,
         ] {
-            assert!(
-                matches!(
-                    error,
-                    TransactionError::Aborted(AbortReason::NotLeader { .. })
-                ),
-                "{error:?}"
+            assert_matches!(
+                error,
+                TransactionError::Aborted(AbortReason::NotLeader { .. })
             );
         }
     }

@@ -1,5 +1,6 @@
 //! A store that has replayed a log is like the store that wrote it.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::{iter, thread};
 
@@ -206,7 +207,7 @@ fn a_replay_leaves_the_first_bad_transaction_to_the_log() {
             work(&*of_reader.replica());
         }
         let applied = of_reader.replica().apply(proposals.remove(bad));
-        assert!(matches!(applied, Applied::Diverged(_)), "{applied:?}");
+        assert_matches!(applied, Applied::Diverged(_));
         reader.check_invariants();
         assert_eq!(reader.view().digest(), writer.view().digest());
     });

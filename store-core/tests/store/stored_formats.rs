@@ -2,6 +2,7 @@
 //!
 //! `fixtures/release-0.1.0` is the directory of a journal that release 0.1.0 wrote, with the schema of `support`.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -148,10 +149,7 @@ fn a_table_that_the_schema_lacks_is_named_and_nothing_is_changed() {
     let file = dir.path().join("log/00000000000000000001.wal");
     let before = fs::read(&file).unwrap();
     let from_log = journal::<Shorter>(dir.path()).unwrap_err();
-    assert!(
-        matches!(from_log, StartError::Incompatible { .. }),
-        "{from_log:?}"
-    );
+    assert_matches!(from_log, StartError::Incompatible { .. });
     let store = Store::<Shorter>::new(Loopback::new()).unwrap();
     let from_saved = store.restore(saved.as_slice()).unwrap_err();
     for error in [from_log.to_string(), from_saved.to_string()] {

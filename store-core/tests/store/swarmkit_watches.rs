@@ -11,6 +11,8 @@
 //! | `WatchFrom` sends matching past events, then new ones, and a commit event for each transaction | the same, but transactions without a match send nothing, unless bookmarks are requested |
 //! | versions increase by 3, those of the mock log | by 1, whatever the log |
 
+use std::assert_matches;
+
 use crate::support::*;
 use proposer::HistoryError;
 use store_core::{
@@ -185,10 +187,7 @@ fn a_watch_from_a_version_sends_past_events_then_new_ones() {
     (0..5).for_each(transaction);
 
     let beyond = store.watch_from(Version::new(5_000), Watch::everything());
-    assert!(matches!(
-        beyond.unwrap_err(),
-        HistoryError::OutOfOrder { .. }
-    ));
+    assert_matches!(beyond.unwrap_err(), HistoryError::OutOfOrder { .. });
     let mut of_jobs = store.watch_from(Version::new(3), created::<Job>()).unwrap();
     let mut of_workers = store
         .watch_from(Version::new(4), created::<Worker>().with_bookmarks_every(1))

@@ -1,5 +1,6 @@
 //! Async transactions: retried like those of threads, with the same limit, and safe to cancel.
 
+use std::assert_matches;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
@@ -95,12 +96,9 @@ fn an_async_update_stops_after_the_maximum_number_of_attempts() {
         let (_, waker) = counting_waker();
         update.poll(&mut Context::from_waker(&waker))
     };
-    assert!(
-        matches!(
-            end,
-            Poll::Ready(Err(TransactionError::Aborted(AbortReason::Superseded)))
-        ),
-        "{end:?}"
+    assert_matches!(
+        end,
+        Poll::Ready(Err(TransactionError::Aborted(AbortReason::Superseded)))
     );
     assert_eq!((runs, store.view().len::<Job>()), (3, 0));
 }
@@ -139,15 +137,15 @@ fn tasks_wait_for_room_in_order_and_can_be_cancelled() {
     assert_eq!((log.taken(), store.stats().waiting_writers), (vec![1], 4));
     drop(waiting);
     log.commit(1);
-    assert!(matches!(first.0(), Poll::Ready(Ok(_))));
+    assert_matches!(first.0(), Poll::Ready(Ok(_)));
     assert_eq!((woken.1(), rejected.1()), (1, 0));
     // Neither a cancelled task nor one without changes uses the room, so each wakes the next.
     drop(woken);
     assert_eq!((rejected.1(), last.1()), (1, 0));
-    assert!(matches!(
+    assert_matches!(
         rejected.0(),
         Poll::Ready(Err(TransactionError::Rejected(_)))
-    ));
+    );
     assert_eq!(last.1(), 1);
     assert!(last.0().is_pending());
     log.commit(1);

@@ -1,5 +1,6 @@
 //! Transactions: their effects, and that a failed one has none.
 
+use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -66,10 +67,10 @@ fn a_conditional_modification_writes_only_a_change() {
     ] {
         assert_eq!(modify("a", same).unwrap().value, None);
     }
-    assert!(matches!(
+    assert_matches!(
         modify("b", |_| {}),
         Err(TransactionError::Rejected(UpdateError::NotFound { .. }))
-    ));
+    );
     catch_unwind(AssertUnwindSafe(|| modify("a", |job| job.id = "b".into()))).unwrap_err();
     assert_eq!(store.view().version(), Version::new(2));
 }
@@ -108,20 +109,18 @@ fn update_checks_unique_indexes_then_existence_then_version() {
         name: "name-b".into(),
         ..job("absent")
     };
-    assert!(matches!(
+    assert_matches!(
         update(taken),
         TransactionError::Rejected(UpdateError::Conflict { index: "name", .. })
-    ));
+    );
     assert_eq!(
         update(job("absent")).to_string(),
         "object does not exist; job absent"
     );
     let stale = update(job("a"));
-    assert!(matches!(
-        stale,
+    assert_matches!(stale,
         TransactionError::Rejected(UpdateError::OutOfSequence { stored, given, .. })
-            if (stored, given) == (Version::new(1), Version::ZERO)
-    ));
+            if (stored, given) == (Version::new(1), Version::ZERO));
     assert!(
         stale
             .to_string()
@@ -135,10 +134,10 @@ fn deleting_a_missing_object_fails() {
     let error = store()
         .update(|tx| tx.delete::<Job>(&"a".into()))
         .unwrap_err();
-    assert!(matches!(
+    assert_matches!(
         error,
         TransactionError::Rejected(DeleteError::NotFound { table: "job", .. })
-    ));
+    );
     assert_eq!(error.to_string(), "object does not exist; job a");
 }
 
@@ -215,7 +214,7 @@ fn a_failed_transaction_has_no_effect() {
         tx.delete::<Job>(&"a".into()).unwrap();
         Err::<(), _>("no")
     });
-    assert!(matches!(error, Err(TransactionError::Rejected("no"))));
+    assert_matches!(error, Err(TransactionError::Rejected("no")));
     assert_eq!(
         (store.view().digest(), store.view().version()),
         (before, Version::new(1))
@@ -394,14 +393,14 @@ fn keys_have_a_maximum_length() {
             })
         })
         .unwrap_err();
-    assert!(matches!(
+    assert_matches!(
         error,
         TransactionError::Rejected(CreateError::KeyTooLong {
             index: "name",
             bytes: 65_538,
             ..
         })
-    ));
+    );
     store.check_invariants();
 }
 
@@ -419,10 +418,7 @@ fn a_transaction_with_too_many_changes_is_rejected() {
         })
         .unwrap_err();
     let expected = AbortReason::TooManyChanges { changes: 3, max: 2 };
-    assert!(
-        matches!(&error, TransactionError::Aborted(reason) if *reason == expected),
-        "{error}"
-    );
+    assert_matches!(&error, TransactionError::Aborted(reason) if *reason == expected);
     assert_eq!(store.view().len::<Job>(), 0);
 }
 

@@ -1,5 +1,6 @@
 //! In a store with a quota, the history and all watchers together keep a limited number of bytes alive.
 
+use std::assert_matches;
 use std::fs;
 use std::sync::{Arc, Weak};
 
@@ -206,7 +207,7 @@ fn a_full_buffer_within_the_limit_is_delivered() {
     }
     for version in versions {
         let next = follow.recv().unwrap();
-        assert!(matches!(next, Followed::Changes(it) if it.version() == version));
+        assert_matches!(next, Followed::Changes(it) if it.version() == version);
     }
 }
 

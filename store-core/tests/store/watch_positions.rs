@@ -1,5 +1,6 @@
 //! Positions of watches, and resuming from them: epochs, old objects, bookmarks and query results.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
@@ -402,7 +403,7 @@ fn a_stream_reports_progress_like_its_subscription() {
     let mut stream = resumed.unwrap().into_stream();
     assert_eq!(stream.progress(), None, "the past waits");
     let next = Pin::new(&mut stream).poll_next(&mut Context::from_waker(Waker::noop()));
-    assert!(matches!(next, Poll::Ready(Some(Ok(_)))));
+    assert_matches!(next, Poll::Ready(Some(Ok(_))));
     assert_eq!(stream.progress(), Some(store.view().position()));
     create(&store, [job("b")]);
     assert_eq!(stream.progress(), None);
@@ -497,8 +498,8 @@ fn an_installed_state_ends_a_watch_or_arrives_as_a_merged_batch() {
     let mut context = std::task::Context::from_waker(std::task::Waker::noop());
     let mut next =
         || futures_core::Stream::poll_next(std::pin::Pin::new(&mut stream), &mut context);
-    assert!(matches!(next(), std::task::Poll::Ready(Some(Err(end))) if end == lagged));
-    assert!(matches!(next(), std::task::Poll::Ready(None)));
+    assert_matches!(next(), std::task::Poll::Ready(Some(Err(end))) if end == lagged);
+    assert_matches!(next(), std::task::Poll::Ready(None));
 
     let batches = |events: &mut Subscription<Runner>| {
         let batches = std::iter::from_fn(|| events.try_recv().ok());
@@ -519,14 +520,14 @@ fn an_installed_state_ends_a_watch_or_arrives_as_a_merged_batch() {
         batches(&mut of_d),
         [(2, 0, true), (4, 0, true), (5, 1, false)]
     );
-    assert!(matches!(follow.recv(), Ok(Followed::Snapshot(_))));
+    assert_matches!(follow.recv(), Ok(Followed::Snapshot(_)));
 
     // The history does not lead through the gap.
     follower
         .watch_from(before, Watch::everything())
         .unwrap_err();
     let mut follow = follower.follow(Watch::everything()).after(before);
-    assert!(matches!(follow.recv(), Ok(Followed::Snapshot(_))));
+    assert_matches!(follow.recv(), Ok(Followed::Snapshot(_)));
     let after = follower.watch_from(Version::new(4), Watch::everything());
     assert_eq!(batches(&mut after.unwrap()), [(5, 1, false)]);
 }
@@ -598,8 +599,5 @@ fn following_after_a_higher_position_of_another_history_begins_with_a_snapshot()
         .follow(Watch::everything())
         .after("9@7".parse::<Position>().unwrap());
     let first = pin!(changes.recv_async()).poll(&mut Context::from_waker(Waker::noop()));
-    assert!(
-        matches!(first, Poll::Ready(Ok(Followed::Snapshot(_)))),
-        "{first:?}"
-    );
+    assert_matches!(first, Poll::Ready(Ok(Followed::Snapshot(_))));
 }

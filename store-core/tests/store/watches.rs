@@ -1,5 +1,6 @@
 //! Watches: every event once, in order, and only after the new state is readable.
 
+use std::assert_matches;
 use std::fmt::Write as _;
 use std::thread;
 
@@ -233,7 +234,7 @@ fn a_watch_resumes_from_its_position() {
     let ahead = store
         .watch_from(Version::new(6), Watch::everything())
         .unwrap_err();
-    assert!(matches!(ahead, HistoryError::OutOfOrder { .. }), "{ahead}");
+    assert_matches!(ahead, HistoryError::OutOfOrder { .. });
 }
 
 #[test]

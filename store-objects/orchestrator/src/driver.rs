@@ -1,7 +1,6 @@
 //! Runs the control loops on a store: feeds them with events, and commits their plans.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::io;
 use std::mem::replace;
 use std::pin::Pin;
@@ -185,7 +184,7 @@ impl Drop for Handle {
 pub fn commit<P: Proposer<Changes<Orchestration>>>(
     store: &Store<Orchestration, P>,
     plan: &Plan,
-) -> Result<(), TransactionError<Infallible>> {
+) -> Result<(), TransactionError<!>> {
     commit_in(store, plan, store.view().epoch()).map(drop)
 }
 
@@ -195,7 +194,7 @@ fn commit_in<S: Schema, P: Proposer<Changes<S>>>(
     store: &Store<S, P>,
     plan: &Plan,
     epoch: Epoch,
-) -> Result<Refusals, TransactionError<Infallible>>
+) -> Result<Refusals, TransactionError<!>>
 where
     Orchestration: BaseOf<S>,
 {

@@ -1,6 +1,5 @@
 //! Reports that the control loops cannot write: in the program's log, and to the owner of their handle.
 
-use std::convert::Infallible;
 use std::mem::discriminant;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -16,7 +15,7 @@ impl LastFailure {
     }
 
     /// Records a failed write. Logs only a new kind of failure, because the loops retry every second.
-    pub(crate) fn set(&self, error: &TransactionError<Infallible>) {
+    pub(crate) fn set(&self, error: &TransactionError<!>) {
         let (TransactionError::Aborted(reason) | TransactionError::Unknown { reason, .. }) = error
         else {
             return;

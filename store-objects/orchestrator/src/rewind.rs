@@ -4,7 +4,6 @@
 //! for as long as the clock went back, and would make an old task look newer than its successors. A manager likewise compares
 //! the age of a node with that of other nodes and of the ingress network.
 
-use std::convert::Infallible;
 use std::time::{Duration, SystemTime};
 
 use proposer::Proposer;
@@ -31,7 +30,7 @@ use crate::update_note::UpdateNote;
 pub fn rewind<P: Proposer<Changes<Orchestration>>>(
     store: &Store<Orchestration, P>,
     now: SystemTime,
-) -> Result<(), TransactionError<Infallible>> {
+) -> Result<(), TransactionError<!>> {
     rewind_in(store, now)
 }
 
@@ -39,7 +38,7 @@ pub fn rewind<P: Proposer<Changes<Orchestration>>>(
 pub(crate) fn rewind_in<S: Schema, P: Proposer<Changes<S>>>(
     store: &Store<S, P>,
     now: SystemTime,
-) -> Result<(), TransactionError<Infallible>>
+) -> Result<(), TransactionError<!>>
 where
     Orchestration: BaseOf<S>,
 {

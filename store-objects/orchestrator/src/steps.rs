@@ -1,7 +1,5 @@
 //! Writes steps that were planned on an earlier state, so that some may no longer apply.
 
-use std::convert::Infallible;
-
 use proposer::Proposer;
 use store_core::{Changes, EachError, ItemError, Schema, Store, TransactionError, WriteTx};
 
@@ -10,7 +8,7 @@ pub(crate) fn write_what_applies<'i, S: Schema, P: Proposer<Changes<S>>, I, E>(
     store: &Store<S, P>,
     steps: &'i [I],
     apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
-) -> Result<Vec<&'i I>, TransactionError<Infallible>> {
+) -> Result<Vec<&'i I>, TransactionError<!>> {
     let failed = match store.batch_each(steps, apply) {
         Ok(()) => return Ok(Vec::new()),
         Err(EachError::Items(failed)) => failed,

@@ -1,5 +1,6 @@
 //! The encoding in the log and the saved state is SwarmKit's, in both directions.
 
+use std::assert_matches;
 use std::fs;
 
 use crate::support::*;
@@ -74,7 +75,7 @@ fn a_shortened_deletion_has_only_the_id() {
     let read = Orchestration::decode_changes(&encoded(&short)).unwrap();
     assert_eq!(read.len(), KINDS.len());
     for (read, deletion) in read.iter().zip(&*deletions) {
-        assert!(matches!(read, Event::Deleted(_)));
+        assert_matches!(read, Event::Deleted(_));
         let (read, object) = (read.object(), deletion.object());
         assert_eq!((read.table(), read.id()), (object.table(), object.id()));
         assert!(Orchestration::encoded_change_len(&Event::Deleted(read.clone())) < 50);
@@ -148,10 +149,10 @@ fn invalid_actions_are_errors() {
         decode(1, None).unwrap_err(),
         "unrecognized action type; the action has no object"
     );
-    assert!(matches!(
+    assert_matches!(
         decode(3, target()).unwrap()[..],
         [Event::Deleted(StoreObject::Node(_))]
-    ));
+    );
     assert!(Orchestration::decode_changes(&[0xff]).is_err());
 }
 
@@ -391,7 +392,7 @@ proptest! {
                     };
                 }
                 changes = tx.changes().to_vec();
-                Ok::<_, std::convert::Infallible>(())
+                Ok::<_, !>(())
             })
             .unwrap();
         let decoded = Orchestration::decode_changes(&encoded(&changes)).unwrap();

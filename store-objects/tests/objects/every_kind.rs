@@ -1,5 +1,6 @@
 //! Behaviour that all kinds have in common: SwarmKit's rules for tables.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use crate::support::*;
@@ -168,7 +169,7 @@ fn operations_on_missing_ids_are_errors<O: Sample>() {
             .update(|tx| tx.update(O::sample("absent", "free")))
             .unwrap_err(),
     );
-    assert!(matches!(update, UpdateError::NotFound { .. }), "{update}");
+    assert_matches!(update, UpdateError::NotFound { .. });
     assert_eq!(
         update.to_string(),
         format!("object does not exist; {} absent", O::TABLE)
@@ -178,7 +179,7 @@ fn operations_on_missing_ids_are_errors<O: Sample>() {
             .update(|tx| tx.delete::<O>(Id::new("absent")))
             .unwrap_err(),
     );
-    assert!(matches!(delete, DeleteError::NotFound { .. }), "{delete}");
+    assert_matches!(delete, DeleteError::NotFound { .. });
 
     store.update(|tx| tx.delete::<O>(Id::new("id1"))).unwrap();
     assert!(get::<O>(&store, "id1").is_none());
@@ -193,10 +194,10 @@ fn an_unnamed_object_has_an_empty_name<O: Sample>() {
     let store = store_for_any_kind();
     create(&store, [O::sample("", "")]);
     assert_eq!(found(&store, O::BY_NAME.eq(name(""))), [""]);
-    assert!(matches!(
+    assert_matches!(
         refusal(&store, &O::sample("id2", "")),
         CreateError::Conflict { .. }
-    ));
+    );
 }
 
 for_kinds!(tests, uniquely_named, names_are_unique);
@@ -256,10 +257,7 @@ fn renaming_frees_the_old_name<O: Sample>() {
     };
     for taken in ["name2", "NAME2"] {
         let error = rename("id1", taken).unwrap_err();
-        assert!(
-            matches!(&error, UpdateError::Conflict { holder, .. } if holder == "id2"),
-            "{error}"
-        );
+        assert_matches!(&error, UpdateError::Conflict { holder, .. } if holder == "id2");
     }
     assert_eq!(found(&store, O::BY_NAME.prefix("name1")), ["id1"]);
     rename("id1", "NAME1").unwrap();
@@ -281,7 +279,7 @@ fn renaming_frees_the_old_name<O: Sample>() {
             .update(|tx| tx.update(O::sample("absent", "New")))
             .unwrap_err(),
     );
-    assert!(matches!(error, UpdateError::Conflict { .. }), "{error}");
+    assert_matches!(error, UpdateError::Conflict { .. });
     // A name is free once its owner is deleted or renamed.
     store
         .update(|tx| {
@@ -314,10 +312,8 @@ fn updates_from_an_old_version_are_errors<O: Sample>() {
     assert_eq!(second.meta().created, first.meta().created);
     assert!(second.meta().version > first.meta().version);
     let error = rejection(store.update(|tx| tx.update(first.clone())).unwrap_err());
-    assert!(
-        matches!(error, UpdateError::OutOfSequence { stored, given, .. }
-        if stored == second.meta().version && given == first.meta().version)
-    );
+    assert_matches!(error, UpdateError::OutOfSequence { stored, given, .. }
+        if stored == second.meta().version && given == first.meta().version);
     assert!(
         error
             .to_string()

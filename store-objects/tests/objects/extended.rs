@@ -2,6 +2,7 @@
 //!
 //! `fixtures/extended` has the bytes of [`mixed`]: as an entry of the log, and as a saved state.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -111,10 +112,7 @@ fn inherited_tables_keep_their_rules_and_indexes() {
         panic!("another error");
     };
     let violation = rule.downcast_ref::<RuleViolation>();
-    assert!(matches!(
-        violation,
-        Some(RuleViolation::KindUnregistered { .. })
-    ));
+    assert_matches!(violation, Some(RuleViolation::KindUnregistered { .. }));
     assert!(store.update(|tx| tx.create(quota("web"))).is_err());
 
     store.update(mixed).unwrap();

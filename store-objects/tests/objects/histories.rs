@@ -126,7 +126,7 @@ proptest! {
                     for step in steps {
                         apply(tx, step);
                     }
-                    Ok::<_, std::convert::Infallible>(())
+                    Ok::<_, !>(())
                 })
                 .unwrap();
         }
@@ -140,7 +140,7 @@ proptest! {
         let copy = Store::<Orchestration>::new(Loopback::new()).unwrap();
         copy.update(|tx| {
             transactions.iter().flatten().rev().for_each(|step| apply(tx, step));
-            Ok::<_, std::convert::Infallible>(())
+            Ok::<_, !>(())
         })
         .unwrap();
         copy.restore(saved.as_slice()).unwrap();

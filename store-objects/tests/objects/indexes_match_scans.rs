@@ -156,7 +156,7 @@ fn run<O: Sample>(steps: &[Step<O>], set_id: impl Fn(&mut O, &str)) -> LocalStor
                     }
                 };
             }
-            Ok::<_, std::convert::Infallible>(())
+            Ok::<_, !>(())
         })
         .unwrap();
     store.check_invariants();

@@ -1,5 +1,7 @@
 //! Queries and rules of services, volumes, extensions and resources.
 
+use std::assert_matches;
+
 use crate::support::*;
 use store_core::{CreateError, DeleteError, Read as _, RuleError, UpdateError};
 use store_objects::wire::{
@@ -200,26 +202,26 @@ fn a_volume_needs_a_driver() {
         }
     );
     // All other errors come first.
-    assert!(matches!(
+    assert_matches!(
         refusal(&store, &without("id3", "NAME1")),
         CreateError::Conflict { .. }
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(
         refusal(&store, &without("id1", "free")),
         CreateError::Exists { .. }
-    ));
+    );
 
     let drop_driver = |volume: &mut Volume| volume.spec.as_mut().unwrap().driver = None;
     let error = change(&store, "id1", drop_driver).unwrap_err();
-    assert!(matches!(error, UpdateError::Rule(_)), "{error}");
+    assert_matches!(error, UpdateError::Rule(_));
     let error = change(&store, "id1", |volume| *volume = without("id1", "name2")).unwrap_err();
-    assert!(matches!(error, UpdateError::Conflict { .. }), "{error}");
+    assert_matches!(error, UpdateError::Conflict { .. });
     let error = rejection(
         store
             .update(|tx| tx.update(without("absent", "free")))
             .unwrap_err(),
     );
-    assert!(matches!(error, UpdateError::NotFound { .. }), "{error}");
+    assert_matches!(error, UpdateError::NotFound { .. });
     store
         .update(|tx| tx.delete::<Volume>(Id::new("id1")))
         .unwrap();
@@ -289,10 +291,7 @@ fn an_extension_with_resources_cannot_be_deleted() {
             .map(drop)
             .map_err(rejection)
     };
-    assert!(matches!(
-        delete("absent").unwrap_err(),
-        DeleteError::NotFound { .. }
-    ));
+    assert_matches!(delete("absent").unwrap_err(), DeleteError::NotFound { .. });
     let error = delete("e").unwrap_err();
     assert_eq!(
         error.to_string(),
@@ -326,9 +325,9 @@ fn the_kind_of_a_resource_must_be_registered() {
         kind: "absent".to_owned(),
         ..Resource::sample("r", "name")
     };
-    assert!(matches!(refusal(&store, &stranger), CreateError::Rule(_)));
+    assert_matches!(refusal(&store, &stranger), CreateError::Rule(_));
     let error = rejection(store.update(|tx| tx.update(stranger.clone())).unwrap_err());
-    assert!(matches!(error, UpdateError::Rule(_)), "{error}");
+    assert_matches!(error, UpdateError::Rule(_));
     // The kind can change. Queries for it are case-sensitive.
     change::<Resource>(&store, "r", |resource| resource.kind = "OTHER".to_owned()).unwrap();
     assert_eq!(ids(&store, resource::BY_KIND.eq("OTHER")), ["r"]);
@@ -357,14 +356,11 @@ fn names_of_resources_are_unique_across_kinds() {
         kind: "other".to_owned(),
         ..Resource::sample("s", "NAME")
     };
-    assert!(matches!(
-        refusal(&store, &other),
-        CreateError::Conflict { .. }
-    ));
+    assert_matches!(refusal(&store, &other), CreateError::Conflict { .. });
     // In SwarmKit, an update can take the name of another resource, which then cannot be found by name.
     create(&store, [Resource::sample("s", "free")]);
     let error = change::<Resource>(&store, "s", |resource| {
         resource.rename("name");
     });
-    assert!(matches!(error.unwrap_err(), UpdateError::Conflict { .. }));
+    assert_matches!(error.unwrap_err(), UpdateError::Conflict { .. });
 }

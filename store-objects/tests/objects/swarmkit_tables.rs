@@ -4,6 +4,8 @@
 //! [`BEHAVIOURS`] lists each behaviour with the test that checks it; one test ensures that all listed tests exist. This file
 //! contains the tests that fit into no other.
 
+use std::assert_matches;
+
 use crate::support::*;
 use store_core::{CreateError, Query, Read, UpdateError};
 use store_objects::wire::{Node, Service, Task};
@@ -132,7 +134,7 @@ fn a_transaction_finds_everything() {
         .update(|tx| {
             assert_eq!(tx.find(Query::<Node>::all()).count(), 3);
             assert_eq!(tx.count(Query::<Task>::all()), 3);
-            Ok::<_, std::convert::Infallible>(())
+            Ok::<_, !>(())
         })
         .unwrap();
 }
@@ -141,7 +143,7 @@ fn a_transaction_finds_everything() {
 fn an_id_can_be_used_only_once() {
     fn taken<O: Sample>(store: &LocalStore) {
         let error = refusal(store, &O::sample("id1", "free"));
-        assert!(matches!(error, CreateError::Exists { .. }), "{error}");
+        assert_matches!(error, CreateError::Exists { .. });
         assert_eq!(
             error.to_string(),
             format!("object already exists; {} id1", O::TABLE)

@@ -19,6 +19,8 @@
 //! - The log contains only transactions, so no range of its versions is empty.
 //! - Membership, snapshots between members, key rotation and transport belong to a replicated log, which does not exist yet.
 
+use std::assert_matches;
+
 use store_core::{CreateError, Event, Read as _, UpdateError, Version, Watch};
 use store_objects::wire::{Node, Service};
 use store_objects::{Id, Orchestration, StoreObject};
@@ -186,10 +188,7 @@ fn an_update_needs_the_latest_version() {
         .update(|tx| {
             tx.update(Node::clone(&read))?;
             let stale = tx.update(Node::clone(&first));
-            assert!(
-                matches!(stale, Err(UpdateError::OutOfSequence { .. })),
-                "{stale:?}"
-            );
+            assert_matches!(stale, Err(UpdateError::OutOfSequence { .. }));
             // The transaction continues.
             Ok::<_, UpdateError>(())
         })

@@ -1,6 +1,8 @@
 //! User-defined kinds, through extensions and resources and without changes to this crate: create, find by custom index, watch,
 //! replicate and save their objects.
 
+use std::assert_matches;
+
 use crate::support::*;
 use proposer::{Journal, JournalOptions};
 use prost::Message;
@@ -104,9 +106,7 @@ fn user_defined_kinds_can_be_found_and_watched() {
         .update(|tx| tx.delete::<Resource>(Id::new("r1")))
         .unwrap();
     let batch = watch.recv().unwrap();
-    assert!(
-        matches!(&batch.events()[0], Event::Deleted(StoreObject::Resource(gone)) if gone.id == "r1")
-    );
+    assert_matches!(&batch.events()[0], Event::Deleted(StoreObject::Resource(gone)) if gone.id == "r1");
 }
 
 #[test]

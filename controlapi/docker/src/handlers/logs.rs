@@ -1,7 +1,6 @@
 //! The logs of services and tasks. Lines are fetched as the client reads them, so a slow client makes the nodes wait.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 
 use axum::body::Body;
 use axum::response::Response;
@@ -77,7 +76,7 @@ async fn subscribe(
                 &mut out,
             ),
         }
-        Ok::<_, Infallible>(out)
+        Ok::<_, !>(out)
     });
     let content_type = if format.frames && call.version >= ApiVersion(1, 42) {
         "application/vnd.docker.multiplexed-stream"

@@ -3,7 +3,6 @@
 //!
 //! The confirmation gives the cluster a new version, which a client does not expect of a `GET`. So one update may name the old version.
 
-use std::convert::Infallible;
 use std::future::ready;
 use std::sync::Arc;
 
@@ -59,7 +58,7 @@ pub(crate) async fn get(call: Call<'_>, before: BeforeConfirmation) -> Result<Re
         String::new()
     };
     let parts = stream::once(ready(json)).chain(stream::once(end));
-    let body = Body::from_stream(parts.map(Ok::<_, Infallible>));
+    let body = Body::from_stream(parts.map(Ok::<_, !>));
     Ok(respond::typed(respond::JSON, body))
 }
 

@@ -1,5 +1,6 @@
 //! Random histories, whole and damaged. The rule: the reader returns a state that the manager had, and says what it has left out.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -162,14 +163,14 @@ fn a_missing_or_damaged_snapshot_and_a_missing_log_file_lose_nothing() {
         }
         match state(dir) {
             Ok(found) => assert_eq!(found, (history.last(), 0)),
-            Err(error) => assert!(matches!(error, Error::Missing { .. }), "{error}"),
+            Err(error) => assert_matches!(error, Error::Missing { .. }),
         }
         if let Some(path) = history.snapshots.iter().rfind(|path| path.exists()) {
             let mut content = fs::read(path).unwrap();
             let at = random.below(content.len());
             content[at] ^= 1 << random.below(8);
             fs::write(path, content).unwrap();
-            assert!(matches!(state(dir), Err(Error::Damaged { .. })));
+            assert_matches!(state(dir), Err(Error::Damaged { .. }));
         }
     });
 }
@@ -207,7 +208,7 @@ fn an_unknown_field_is_an_error_until_an_entry_replaces_it() {
         3,
         &bytes(2, &[number(1, 1), bytes(12, &bytes(1, b"b"))].concat()),
     );
-    assert!(matches!(state(writer.flush()), Err(Error::Unknown { .. })));
+    assert_matches!(state(writer.flush()), Err(Error::Unknown { .. }));
 }
 
 /// Regression: etcd begins the next file one save after a file has become full, and the reader called that file missing.
@@ -220,7 +221,7 @@ fn a_full_file_needs_a_successor_only_after_a_further_save() {
     let swarm = read(writer.flush(), None, |_| {}).unwrap();
     assert!(swarm.is_last_file_full && swarm.objects.len() == 1);
     writer.entry(1, 2, &request(1, &config("b", b"b")));
-    assert!(matches!(state(writer.flush()), Err(Error::Missing { .. })));
+    assert_matches!(state(writer.flush()), Err(Error::Missing { .. }));
 }
 
 #[test]
@@ -233,6 +234,6 @@ fn each_flipped_bit_of_a_snapshot_is_reported() {
         let mut content = whole.clone();
         content[bit / 8] ^= 1 << (bit % 8);
         fs::write(&path, content).unwrap();
-        assert!(matches!(state(dir), Err(Error::Damaged { .. })), "{bit}");
+        assert_matches!(state(dir), Err(Error::Damaged { .. }), "{bit}");
     }
 }

@@ -1,5 +1,6 @@
 //! Directories that Docker has written.
 
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -61,11 +62,8 @@ fn a_log_without_a_snapshot_has_what_docker_lists() {
 fn a_locked_swarm_with_a_snapshot_needs_its_key() {
     for release in releases() {
         let dir = release.join("locked");
-        assert!(matches!(read(&dir, None, |_| {}), Err(Error::Locked)));
-        assert!(matches!(
-            read(&dir, Some(&[7; 32]), |_| {}),
-            Err(Error::WrongKey)
-        ));
+        assert_matches!(read(&dir, None, |_| {}), Err(Error::Locked));
+        assert_matches!(read(&dir, Some(&[7; 32]), |_| {}), Err(Error::WrongKey));
         let swarm = read(&dir, Some(&unlock_key(&release)), |_| {}).unwrap();
         assert_listed(&swarm, &release.join("locked.txt"));
         assert!(swarm.is_locked);
@@ -76,8 +74,8 @@ fn a_locked_swarm_with_a_snapshot_needs_its_key() {
 fn other_directories_are_named_as_what_they_are() {
     for release in releases() {
         let error = |dir: &Path| read(dir, None, |_| {}).unwrap_err();
-        assert!(matches!(error(&release.join("worker")), Error::Worker(_)));
-        assert!(matches!(error(&release), Error::NoSwarm(_)));
-        assert!(matches!(error(&release.join("absent")), Error::Io { .. }));
+        assert_matches!(error(&release.join("worker")), Error::Worker(_));
+        assert_matches!(error(&release), Error::NoSwarm(_));
+        assert_matches!(error(&release.join("absent")), Error::Io { .. });
     }
 }

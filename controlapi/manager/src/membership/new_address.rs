@@ -3,8 +3,6 @@
 //! The leader probes the address in a follower's report. For its own address it needs a follower: it names the address in its description,
 //! and a follower that has reached it there says so in a report.
 
-use std::convert::Infallible;
-
 use control_core::Refusal;
 use store_core::Read as _;
 use store_objects::wire::Node;
@@ -33,7 +31,7 @@ impl Membership {
     }
 
     /// Tells the leader when this manager has reached it at its new address. Also logs why this manager keeps its own old address.
-    pub(super) async fn confirm_addresses(&self) -> Infallible {
+    pub(super) async fn confirm_addresses(&self) -> ! {
         let mut logged = None;
         loop {
             let unconfirmed = self.unconfirmed_address();

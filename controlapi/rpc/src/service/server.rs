@@ -1,6 +1,5 @@
 //! What the methods of all servers share: one function for each kind of call.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
@@ -13,7 +12,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::message::{Decode, Message, Outgoing, Receiving};
 
-type Answer = BoxFuture<http::Response<tonic::body::Body>, Infallible>;
+type Answer = BoxFuture<http::Response<tonic::body::Body>, !>;
 type Handling<R> = BoxFuture<Response<R>, Status>;
 type Responses = BoxStream<Outgoing>;
 

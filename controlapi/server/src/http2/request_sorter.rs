@@ -124,7 +124,6 @@ impl http_body::Body for Peeked {
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
 
     use hyper::server::conn::http2::Builder;
     use hyper::service::service_fn;
@@ -142,7 +141,7 @@ mod tests {
         let sorting = sorter.clone();
         let service = service_fn(move |request| {
             called.send(sorting.sort(request)).unwrap();
-            std::future::pending::<Result<Response<Body>, Infallible>>()
+            std::future::pending::<Result<Response<Body>, !>>()
         });
         let serving = Builder::new(sorter.clone()).serve_connection(TokioIo::new(server), service);
         tokio::spawn(serving);

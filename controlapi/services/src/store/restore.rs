@@ -156,6 +156,8 @@ impl Read for Parts {
 #[cfg(test)]
 mod tests {
 
+    use std::assert_matches;
+
     use super::*;
     use crate::term::tests::leading;
 
@@ -167,10 +169,7 @@ mod tests {
         let arriving = arrive();
         elect();
         let refused = refusal(store.restore(arriving).unwrap_err());
-        assert!(
-            matches!(refused, Refusal::Aborted(AbortReason::NotLeader { .. })),
-            "{refused}"
-        );
+        assert_matches!(refused, Refusal::Aborted(AbortReason::NotLeader { .. }));
         store.restore(arrive()).unwrap();
     }
 }

@@ -1,5 +1,6 @@
 //! The directory of a single server becomes that of a cluster with all its data, or stays usable as it was.
 
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -94,7 +95,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
             fs::rename(&saved, &away).unwrap();
             let member = first_member(state, &InProcess::new());
             let error = Store::<Orchestration>::new(member).unwrap_err();
-            assert!(matches!(error, StartError::Incomplete { .. }), "{error}");
+            assert_matches!(error, StartError::Incomplete { .. });
             fs::rename(away, saved).unwrap();
             run_alone(state);
         },
@@ -102,7 +103,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
         |state| {
             save_and_lose_log(state);
             let error = Storage::open(state).unwrap_err();
-            assert!(matches!(error, StartError::Incomplete { .. }), "{error}");
+            assert_matches!(error, StartError::Incomplete { .. });
             run_alone(state);
         },
     ];

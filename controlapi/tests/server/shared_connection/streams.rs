@@ -1,6 +1,5 @@
 //! Opens many streams of one kind through a follower, and ends them in one way.
 
-use std::convert::Infallible;
 use std::future::poll_fn;
 use std::time::Duration;
 
@@ -172,7 +171,7 @@ impl Noise {
         let parts = [&[0][..], &length, &message].map(Bytes::copy_from_slice);
         let stays_open = kind == Kind::ClientStream && end != End::Normal;
         // Like an engine, hyper ends such a body with an empty frame.
-        let frames = stream::iter(parts.map(|part| Ok::<_, Infallible>(Frame::data(part))));
+        let frames = stream::iter(parts.map(|part| Ok::<_, !>(Frame::data(part))));
         let frames = frames.chain(stream::pending().take(stays_open.into()));
         let mut request = Request::post(format!("/docker.swarmkit.v1.{method}"));
         if end == End::Deadline {

@@ -1,6 +1,5 @@
 //! Reads the mail, gives each reply to its caller, and runs the handlers.
 
-use std::convert::Infallible;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
@@ -22,7 +21,7 @@ use crate::tables::sql;
 
 const OTHER_LEADER: &str = "the leader has changed";
 
-pub(super) async fn run(shared: &Arc<Shared>, session: &Session) -> Infallible {
+pub(super) async fn run(shared: &Arc<Shared>, session: &Session) -> ! {
     let mut last_news = Instant::now();
     // When the last statement has begun that has left no message behind.
     let mut emptied = last_news;

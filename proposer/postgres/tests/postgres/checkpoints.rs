@@ -1,5 +1,6 @@
 //! Checkpoints, the sizes of the tables, the history in them, and entries of several rows.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use proposer::{CompactionLimit, HistoryError, Proposer as _, RequestError, Version};
@@ -53,7 +54,7 @@ fn a_checkpoint_that_fails_is_reported_and_repeated() {
     let store = Ledger::new(Arc::clone(&log)).unwrap();
     write(&store, &"a".repeat(1_200_000));
     site.sql("alter table statehouse_checkpoint add constraint obstacle check (part = 0)");
-    assert!(matches!(log.compact_now(), Err(RequestError::Failed(_))));
+    assert_matches!(log.compact_now(), Err(RequestError::Failed(_)));
     assert!(
         store
             .log_stats()
@@ -121,10 +122,7 @@ fn a_watch_resumes_from_the_table_on_a_new_instance() {
     proxy.set(Flow::Open);
     log.compact_now().unwrap();
     assert_eq!(oldest(), written[4]);
-    assert!(matches!(
-        other.compact_now(),
-        Err(RequestError::NotLeader { .. })
-    ));
+    assert_matches!(other.compact_now(), Err(RequestError::NotLeader { .. }));
 }
 
 #[test]
@@ -132,10 +130,10 @@ fn a_large_restore_reaches_followers_and_raises_the_term() {
     let site = site!();
     let (leader, follower) = (site.create(), site.open());
     let (before, term) = (write(&leader, "old"), await_lead(&leader));
-    assert!(matches!(
+    assert_matches!(
         try_write(&leader, &"x".repeat(2_000_000)),
         Written::Aborted(proposer::AbortReason::TooLarge { .. })
-    ));
+    );
     assert!(leader.restore(&*large_backup(12)).unwrap() > before);
     assert!(await_lead(&leader).get() > term.get() + 1_000_000_000);
     assert!(site.number("select max(octet_length(data)) from statehouse_log") < 1_100_000);

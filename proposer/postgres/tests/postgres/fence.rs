@@ -1,5 +1,6 @@
 //! Each condition of the fence alone. The other conditions hide a missing one from most random faults.
 
+use std::assert_matches;
 use std::thread;
 
 use proposer::AbortReason;
@@ -16,10 +17,7 @@ const WAITS: &str = "wait_event_type = 'Lock'";
 
 #[track_caller]
 fn assert_refused(written: &Written) {
-    assert!(
-        matches!(written, Written::Aborted(AbortReason::NotLeader { .. })),
-        "{written:?}"
-    );
+    assert_matches!(written, Written::Aborted(AbortReason::NotLeader { .. }));
 }
 
 #[test]
@@ -59,7 +57,7 @@ fn an_append_needs_the_writers_last_row() {
         write(&store, "a");
         let last = write(&store, "b");
         site.sql(damage);
-        assert!(matches!(try_write(&store, "c"), Written::Aborted(_)));
+        assert_matches!(try_write(&store, "c"), Written::Aborted(_));
         await_rescue(&store, last);
         assert_eq!(
             site.number("select count(*) from statehouse_log where seq > 2"),

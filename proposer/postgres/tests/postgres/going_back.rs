@@ -1,5 +1,7 @@
 //! A database that has lost acknowledged writes.
 
+use std::assert_matches;
+
 use proposer::{HistoryError, Term};
 use proposer_postgres::Resume;
 use statehouse::prelude::*;
@@ -26,10 +28,7 @@ fn assert_begins_anew(store: &Ledger, lost: Position, token: Term) {
     assert!(version > lost.version && store.view().epoch() != lost.epoch);
     assert!(!texts(&store.view()).contains(&"lost".to_owned()));
     let resumed = store.watch_from(lost, Watch::everything()).map(drop);
-    assert!(
-        matches!(resumed, Err(HistoryError::Compacted { .. })),
-        "{resumed:?}"
-    );
+    assert_matches!(resumed, Err(HistoryError::Compacted { .. }));
 }
 
 #[test]

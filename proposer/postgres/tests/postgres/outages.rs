@@ -1,5 +1,6 @@
 //! A database that is away, silent, or waits for its standby.
 
+use std::assert_matches;
 use std::thread;
 use std::time::Duration;
 
@@ -26,14 +27,14 @@ fn instances_serve_local_reads_during_an_outage_and_recover_by_themselves() {
     let (before, term) = (write(&leader, "a"), await_lead(&leader));
     let follower = Ledger::new(database.open()).unwrap();
     let mut follow = follower.follow(Watch::everything());
-    assert!(matches!(follow.recv(), Ok(Followed::Snapshot(_))));
+    assert_matches!(follow.recv(), Ok(Followed::Snapshot(_)));
 
     site.server.crash();
     until("the end of the lease", || {
         leader.leading_term().is_none().then_some(())
     });
     for store in [&leader, &follower] {
-        assert!(matches!(try_write(store, "lost"), Written::Aborted(_)));
+        assert_matches!(try_write(store, "lost"), Written::Aborted(_));
         let error = store.view_latest().wait().unwrap_err().to_string();
         assert!(error.contains("the database is unavailable"), "{error}");
         assert_eq!(
@@ -82,10 +83,10 @@ fn a_write_into_silence_ends_as_unknown_and_later_ones_are_refused() {
     write(&store, "first");
     proxy.set(Flow::NoAnswers);
     assert_eq!(try_write(&store, "a"), Written::Unknown);
-    assert!(matches!(
+    assert_matches!(
         try_write(&store, "b"),
         Written::Aborted(DatabaseUnavailable(_))
-    ));
+    );
     proxy.set(Flow::Open);
     assert_eq!(latest(&store), ["first", "a"]);
     write_somewhere(&[&store], "c");

@@ -1,5 +1,6 @@
 //! What a service does above the log: commands, work for the leader, probes, metrics, and the commands for operators.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, SystemTime};
@@ -139,10 +140,10 @@ fn the_leaders_work_and_the_quota_pass_to_the_next_leader() {
     write(&stores[0], "a");
     stores[0].close();
     assert!(tokens.recv_timeout(PATIENCE).unwrap() > first);
-    assert!(matches!(
+    assert_matches!(
         try_write(&stores[1], &"x".repeat(10_000)),
         Written::Aborted(AbortReason::OverQuota { .. })
-    ));
+    );
     stores[1]
         .update(|tx| tx.modify::<Line>(&0, |line| line.until = Some(SystemTime::now())))
         .unwrap();

@@ -1,5 +1,6 @@
 //! Servers, schemas and waiting.
 
+use std::assert_matches;
 use std::fmt::Debug;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, Stdio};
@@ -321,8 +322,5 @@ pub(crate) fn assert_refused(
     let error = result.unwrap_err();
     let shown = format!("{error} {error:?}");
     assert!(shown.contains(text) && !shown.contains(PASSWORD), "{error}");
-    assert!(
-        matches!(error, StartError::Database { problem, .. } if problem == expected),
-        "{error}"
-    );
+    assert_matches!(error, StartError::Database { problem, .. } if problem == expected);
 }

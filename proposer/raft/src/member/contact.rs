@@ -2,7 +2,6 @@
 //! cannot be reached or have a disk that is slow or hangs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::future::pending;
 use std::io;
 use std::sync::Arc;
@@ -33,7 +32,7 @@ pub(super) const WARN_EVERY: Duration = Duration::from_mins(1);
 const WARN_OF_SLOW_DISK_EVERY: Duration = Duration::from_secs(5);
 
 /// Keeps in contact with the members that the log lists. On the leader, also records what they have stored.
-pub(crate) async fn keep_contact(member: &Arc<Member>) -> Infallible {
+pub(crate) async fn keep_contact(member: &Arc<Member>) -> ! {
     let (own, stored) = (member.shared.id, &member.shared.peers.stored);
     let mut changes = member.raft.metrics();
     // Dropping a set of tasks ends them.

@@ -349,6 +349,8 @@ const fn attempt(id: ProposalId) -> Attempt {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proposer::erased;
     use proposer::testing::{Blob, Random};
     use proposer::{Epoch, Version};
@@ -527,7 +529,7 @@ mod tests {
         };
         let refused = intake.accept(large(1, (1 << 30) - 9), &options, false);
         let reason = refused.unwrap_err().reason;
-        assert!(matches!(reason, AbortReason::TooLarge { .. }), "{reason}");
+        assert_matches!(reason, AbortReason::TooLarge { .. });
         for version in [1, 2] {
             let half = large(version, (1 << 29) - 9);
             intake.accept(half, &options, false).unwrap();
@@ -560,7 +562,7 @@ mod tests {
             .set_role(Role::Leader(Term::new(2)));
         is_full.store(true, std::sync::atomic::Ordering::Relaxed);
         let reason = member.accept(large(1, 5)).unwrap_err().reason;
-        assert!(matches!(reason, AbortReason::NoSpace { .. }), "{reason}");
+        assert_matches!(reason, AbortReason::NoSpace { .. });
         member.accept(large(1, 0)).unwrap();
         is_full.store(false, std::sync::atomic::Ordering::Relaxed);
         member.accept(large(2, 5)).unwrap();

@@ -1,5 +1,6 @@
 //! Backups and linearizable reads of a store without a cluster. These tests are here because they need encryption.
 
+use std::assert_matches;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt as _;
@@ -36,7 +37,7 @@ fn encrypted(store: &Store<Jobs>) -> Vec<u8> {
 
 fn refusal(backup: &[u8]) -> String {
     let error = check_backup::<Jobs>(backup, Some(&key(1))).unwrap_err();
-    assert!(matches!(error, RestoreError::Damaged { .. }), "{error}");
+    assert_matches!(error, RestoreError::Damaged { .. });
     error.to_string()
 }
 
@@ -64,8 +65,8 @@ fn the_backup_of_a_journal_has_its_current_key() {
         format!("version 1, encrypted, digest {}, job: 1", view.digest())
     );
     assert_eq!(check(Some(&first)).unwrap(), saved);
-    assert!(matches!(check(None), Err(RestoreError::MissingKey)));
-    assert!(matches!(check(Some(&second)), Err(RestoreError::WrongKey)));
+    assert_matches!(check(None), Err(RestoreError::MissingKey));
+    assert_matches!(check(Some(&second)), Err(RestoreError::WrongKey));
     assert_eq!(file.metadata().unwrap().permissions().mode() & 0o077, 0);
 
     store.update(|tx| tx.create(Job::new("later"))).unwrap();
@@ -84,10 +85,10 @@ fn the_backup_of_a_journal_has_its_current_key() {
         store.view_latest().wait().unwrap_err().reason,
         AbortReason::Stopped
     );
-    assert!(matches!(
+    assert_matches!(
         store.backup().to_file(&file).wait(),
         Err(BackupError::View(_))
-    ));
+    );
     assert_eq!(
         check(None).unwrap().digest,
         saved.digest,

@@ -1,5 +1,6 @@
 //! A new cluster from a backup.
 
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -181,15 +182,12 @@ fn an_unusable_backup_fails_the_start_and_leaves_the_storage_empty() {
         })
     };
     let error = start(2).unwrap_err();
-    assert!(
-        matches!(
-            error,
-            StartError::Restore {
-                source: RestoreError::WrongKey,
-                ..
-            }
-        ),
-        "{error}"
+    assert_matches!(
+        error,
+        StartError::Restore {
+            source: RestoreError::WrongKey,
+            ..
+        }
     );
     let whole = fs::read(&file).unwrap();
     for (content, expected) in [

@@ -1,5 +1,6 @@
 //! Three members with a store each: what was acknowledged survives, and all agree.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
@@ -54,7 +55,7 @@ fn acknowledged_writes_survive_the_leader_and_watches_go_on() {
         let batch = watch.recv_timeout(PATIENCE).unwrap();
         if batch.version() > first {
             assert_eq!(batch.version(), seen.next(), "every version, once");
-            assert!(matches!(batch.events(), [Event::Created(_)]));
+            assert_matches!(batch.events(), [Event::Created(_)]);
             seen = batch.version();
         }
     }
@@ -108,10 +109,7 @@ fn a_leader_that_was_cut_off_rejoins_with_the_same_state() {
         });
         cluster.reconnect(leader.id);
         let stale = stale.wait();
-        assert!(
-            matches!(stale, Err(TransactionError::Aborted(_))),
-            "{stale:?}"
-        );
+        assert_matches!(stale, Err(TransactionError::Aborted(_)));
         let last = cluster.create(&format!("after-{round}"));
         cluster.assert_agreement(last);
     }
@@ -280,10 +278,7 @@ fn changes_of_the_membership_keep_the_quorum() {
         Err(RequestError::UnknownMember(stranger))
     );
     let elsewhere = members[1].raft.remove(three).wait();
-    assert!(
-        matches!(elsewhere, Err(RequestError::NotLeader { leader: Some(_) })),
-        "{elsewhere:?}"
-    );
+    assert_matches!(elsewhere, Err(RequestError::NotLeader { leader: Some(_) }));
 
     cluster.cut_off(three);
     let refused = leader.remove(two).wait().unwrap_err();

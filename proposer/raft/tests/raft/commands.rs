@@ -1,5 +1,6 @@
 //! Commands, the leader's work and statistics on three members.
 
+use std::assert_matches;
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -155,8 +156,8 @@ async fn work_moves_away_from_a_leader_that_is_cut_off() {
     cluster.reconnect(members[old].id);
     assert_eq!(commands[old].send(&id, &command).await, Ok(first));
     members[old].store.close();
-    assert!(matches!(
+    assert_matches!(
         commands[old].send_without_id(&command).await,
         Err(CommandError::Unavailable(_))
-    ));
+    );
 }

@@ -1,5 +1,6 @@
 //! A lone member keeps the contract of a proposer, and so do three.
 
+use std::assert_matches;
 use std::cell::Cell;
 use std::fs;
 use std::sync::Arc;
@@ -107,10 +108,7 @@ fn a_saved_state_changes_no_limits() {
     };
     let (first, recorder) = start();
     let refused = recorder.submit(&first, Blob::new(2, 101)).unwrap_err();
-    assert!(
-        matches!(refused, AbortReason::TooLarge { .. }),
-        "{refused:?}"
-    );
+    assert_matches!(refused, AbortReason::TooLarge { .. });
     let id = recorder.submit(&first, Blob::new(1, 40)).unwrap();
     recorder.wait(id);
     until("a saved state", || {
@@ -119,10 +117,7 @@ fn a_saved_state_changes_no_limits() {
     drop(first);
     let (second, recorder) = start();
     let refused = recorder.submit(&second, Blob::new(2, 101)).unwrap_err();
-    assert!(
-        matches!(refused, AbortReason::TooLarge { .. }),
-        "{refused:?}"
-    );
+    assert_matches!(refused, AbortReason::TooLarge { .. });
 }
 
 /// Regression: the member stopped when its state could not be saved. And `compact_now` never ended if the member was saving an older state.

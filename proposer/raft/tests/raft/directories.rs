@@ -1,5 +1,6 @@
 //! Whatever the builder is given, a member either has the data of its directory, or does not start.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -215,7 +216,7 @@ fn a_directory_without_an_owner_gets_only_one_that_its_log_lists() {
     drop(stranger);
     assert_eq!(jobs(&start(&[]).unwrap()), 7);
     let error = start(&[Setting::OtherId]).unwrap_err();
-    assert!(matches!(error, StartError::OtherMember { owner: 1, .. }));
+    assert_matches!(error, StartError::OtherMember { owner: 1, .. });
 }
 
 #[test]

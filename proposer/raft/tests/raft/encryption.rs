@@ -1,5 +1,6 @@
 //! Members whose directories are encrypted, each with its own key.
 
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
@@ -57,10 +58,10 @@ fn no_file_reveals_a_secret_after_conversion_transfer_compaction_and_rotation() 
 
     first.raft.set_key(None).unwrap();
     cluster.stop_all();
-    assert!(matches!(
+    assert_matches!(
         Storage::open_encrypted(dir(2), &key(2)),
         Err(StartError::WrongKey { .. })
-    ));
+    );
     start(1, Storage::open(dir(1))).unwrap();
     start(2, Storage::open_encrypted(dir(2), &key(9))).unwrap();
     cluster.assert_agreement(cluster.create("after the restart"));

@@ -1,5 +1,6 @@
 //! A forked child cannot use a log that its parent has opened.
 
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::thread;
@@ -146,7 +147,7 @@ fn a_child_is_refused_and_leaves_its_parent_alone() {
         is_refused
     }));
     let again = Journal::<Blob>::open_or_create(&alone, options());
-    assert!(matches!(again, Err(StartError::Locked { .. })), "{again:?}");
+    assert_matches!(again, Err(StartError::Locked { .. }));
 }
 
 /// The child of a member acknowledged writes, and the parent cut them off when it dropped its copy of the log.

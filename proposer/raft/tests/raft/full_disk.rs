@@ -1,5 +1,6 @@
 //! On a full disk, a member rejects transactions that grow the state. Other transactions and restarts still work.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -107,7 +108,7 @@ fn assert_no_room(store: &Store<Pages>, backup: &[u8]) {
     let RestoreStateError::Transaction(TransactionError::Aborted(reason)) = &error else {
         panic!("{error}");
     };
-    assert!(matches!(reason, AbortReason::NoSpace { .. }), "{error}");
+    assert_matches!(reason, AbortReason::NoSpace { .. }, "{error}");
     assert_eq!(standing(), before);
 }
 

@@ -1,5 +1,6 @@
 //! A member that waits to be added has no state. Everything that can wait or fail does so, and nothing shows its empty tables.
 
+use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -89,7 +90,7 @@ fn nothing_is_served_until_the_member_has_a_state() {
     assert!(!view.clone().has_state());
     assert_refuses_queries(store);
     let saved = store.backup().allow_stale().to_file(&file).wait();
-    assert!(matches!(saved, Err(BackupError::NoState)), "{saved:?}");
+    assert_matches!(saved, Err(BackupError::NoState));
     let kept = check_backup::<Jobs>(std::fs::File::open(&file).unwrap(), None);
     assert_eq!(kept.unwrap().objects(), 2);
     let mut bytes = Vec::new();
@@ -105,7 +106,7 @@ fn nothing_is_served_until_the_member_has_a_state() {
     assert_eq!(view.digest().to_string(), "no state");
     let resumed = store.watch_from(first, Watch::everything()).map(drop);
     for ended in [resumed, store.position_of(Version::ZERO).map(drop)] {
-        assert!(matches!(ended, Err(HistoryError::NoState)), "{ended:?}");
+        assert_matches!(ended, Err(HistoryError::NoState));
     }
     let waited = store.wait_for(Version::ZERO).wait_timeout(Duration::ZERO);
     assert_eq!(waited, Err(WaitTimeoutError::Timeout));
@@ -141,9 +142,7 @@ fn nothing_is_served_until_the_member_has_a_state() {
         assert_eq!(store.try_view().unwrap().len::<Job>(), 2);
     });
     let [whole, resumed] = follows.map(|mut follow| follow.recv().unwrap());
-    assert!(
-        matches!(whole, Followed::Snapshot(view) if view.has_state() && view.len::<Job>() == 2)
-    );
+    assert_matches!(whole, Followed::Snapshot(view) if view.has_state() && view.len::<Job>() == 2);
     assert_eq!(resumed.position(), last);
     assert_eq!(store.view().digest(), leader.store.view().digest());
     assert_eq!(get(&router, "/api/tables/job").0, 200);

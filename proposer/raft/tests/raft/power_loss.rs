@@ -1,5 +1,6 @@
 //! All members of a cluster lose power at once. Each starts again, and a majority has every acknowledged write.
 
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -127,7 +128,7 @@ impl Program<'_> {
             let stranger = self
                 .cluster
                 .restart_with(FOUR, |member| member.storage(storage(&dir)).join());
-            assert!(matches!(stranger, Err(StartError::OtherMember { .. })));
+            assert_matches!(stranger, Err(StartError::OtherMember { .. }));
         } else if self.run.promised().is_prepared {
             // Until a takeover is complete, its user may go back.
             if self.run.random.one_in(4) && storage(&dir).is_journal().unwrap() {

@@ -1,5 +1,7 @@
 //! What a removed member and its users see. The simulation removes members under faults, and checks that no other member ends.
 
+use std::assert_matches;
+
 use proposer::AbortReason;
 use proposer_raft::RequestError;
 use store_core::{Store, Watch, WatchEnd};
@@ -39,10 +41,7 @@ async fn a_removed_member_ends_until_it_is_added_again() {
         WatchEnd::Failed(AbortReason::Removed)
     );
     let refused = commands.send_without_id(&Append(String::new())).await;
-    assert!(
-        matches!(&refused, Err(CommandError::Unavailable(why)) if why.contains("was removed from its cluster")),
-        "{refused:?}"
-    );
+    assert_matches!(&refused, Err(CommandError::Unavailable(why)) if why.contains("was removed from its cluster"));
 
     let member = cluster.restart(id);
     assert_eq!(

@@ -1,5 +1,7 @@
 //! Adding, removing and replacing members from any member. The simulation does the same under faults.
 
+use std::assert_matches;
+
 use proposer_raft::{AbortReason, MemberId, Peer, RaftOptions, RequestError};
 use store_core::Store;
 
@@ -107,10 +109,7 @@ fn a_mistake_takes_no_vote_and_can_be_corrected() {
         (FOUR, "", "must have 1 to 1024 bytes"),
     ] {
         let error = replace(old.id, new, address).unwrap_err();
-        assert!(
-            matches!(&error, RequestError::Invalid(what) if what.contains(expected)),
-            "{error}"
-        );
+        assert_matches!(&error, RequestError::Invalid(what) if what.contains(expected));
     }
     assert_eq!(
         replace(old.id, FOUR, "nowhere"),

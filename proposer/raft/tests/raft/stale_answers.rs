@@ -1,5 +1,6 @@
 //! Neither a follower nor a leader that is cut off answers from old state.
 
+use std::assert_matches;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
@@ -49,12 +50,9 @@ fn a_leader_that_is_cut_off_gives_up_its_role() {
     });
     let _writes: Vec<_> = writes.collect();
     let error = unchanged.wait().unwrap_err();
-    assert!(
-        matches!(
-            error,
-            TransactionError::Aborted(AbortReason::NoQuorum { .. })
-        ),
-        "{error:?}"
+    assert_matches!(
+        error,
+        TransactionError::Aborted(AbortReason::NoQuorum { .. })
     );
     let next = until("a later term", || cluster.leader().raft.leading_term());
     assert!(next > term);
@@ -85,11 +83,8 @@ async fn a_member_that_is_cut_off_fails_a_linearizable_read_and_a_backup() {
     }
     for (read, backup) in reads {
         let error = read.await.unwrap_err();
-        assert!(
-            matches!(error.reason, AbortReason::NotCaughtUp(_)),
-            "{error}"
-        );
-        assert!(matches!(backup.await, Err(BackupError::View(_))));
+        assert_matches!(error.reason, AbortReason::NotCaughtUp(_), "{error}");
+        assert_matches!(backup.await, Err(BackupError::View(_)));
     }
     let version = cluster.create("missed");
     for member in &cut_off {

@@ -1,5 +1,6 @@
 //! A journal becomes a cluster of three, with the same code on all members and at every start.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -142,7 +143,7 @@ fn assert_continues(cluster: &Services, known: &Known, lines: usize) {
             .after(known.position)
             .recv();
         let version = known.position.version.next();
-        assert!(matches!(next, Ok(Followed::Changes(batch)) if batch.version() == version));
+        assert_matches!(next, Ok(Followed::Changes(batch)) if batch.version() == version);
     }
 }
 
@@ -382,7 +383,7 @@ fn the_way_back_begins_a_new_history() {
     let back = open_journal(&base.path().join("back")).unwrap();
     assert!(back.restore(&*backup).unwrap() > lost.version);
     let next = back.follow(Watch::everything()).after(lost).recv();
-    assert!(matches!(next, Ok(Followed::Snapshot(view)) if view.len::<Line>() == 3));
+    assert_matches!(next, Ok(Followed::Snapshot(view)) if view.len::<Line>() == 3);
 }
 
 /// It got the advice for a damaged member: to discard the directory.

@@ -1,5 +1,6 @@
 //! Both logs on a simulated disk whose flushes fail, like those of a full thin-provisioned volume.
 
+use std::assert_matches;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
@@ -132,7 +133,7 @@ fn a_start_fails_if_the_disk_cannot_flush_the_parent_of_an_existing_directory() 
     let dir = parent.path().join("state");
     fs::create_dir(&dir).unwrap();
     fail_flushes(parent.path().to_owned(), 1);
-    assert!(matches!(start(&dir), Err(StartError::Io { .. })));
+    assert_matches!(start(&dir), Err(StartError::Io { .. }));
 }
 
 #[test]

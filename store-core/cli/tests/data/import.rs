@@ -1,5 +1,6 @@
 //! Edits of an export, on purpose and by mistake.
 
+use std::assert_matches;
 use std::fs;
 use std::process::Command;
 
@@ -171,12 +172,12 @@ fn an_edit_reaches_watchers_and_conflicts_with_each_earlier_version() {
     assert!(job(1).meta.version < version);
     for stale in [exported, later] {
         let refused = store.update(|tx| tx.update(stale.clone()));
-        assert!(matches!(
+        assert_matches!(
             refused,
             Err(TransactionError::Rejected(
                 UpdateError::OutOfSequence { .. }
             ))
-        ));
+        );
     }
 }
 

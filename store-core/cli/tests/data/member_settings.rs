@@ -1,6 +1,7 @@
 //! Starts members from their flags and variables.
 #![expect(deprecated, reason = "`MemberSettings` must keep working")]
 
+use std::assert_matches;
 use std::fs;
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
@@ -125,7 +126,7 @@ fn the_program_keeps_its_help_and_subcommands_need_no_settings() {
     assert!(help.starts_with("Runs jobs\n\nUsage"), "{help}");
     assert_has(&help, "Replace the state of the running service");
     let program = Program::parse_from(["jobs", "restore", "-", "--data-dir", "here"]);
-    assert!(matches!(program.command, Some(ServiceCommand::Restore(_))));
+    assert_matches!(program.command, Some(ServiceCommand::Restore(_)));
     assert_eq!(program.member.socket().to_str(), Some("here/admin.sock"));
 }
 

@@ -1,6 +1,5 @@
 //! The task of a mirror. It connects, publishes each whole result, and notices when the mirror goes stale.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -97,11 +96,7 @@ impl Task {
     }
 
     /// Reads one connection until it fails.
-    async fn follow(
-        &mut self,
-        client: &Client,
-        retry: &mut Retry<'_>,
-    ) -> Result<Infallible, Failed> {
+    async fn follow(&mut self, client: &Client, retry: &mut Retry<'_>) -> Result<!, Failed> {
         let url = retry.url(&self.path)?;
         let ended = |why| ClientError::Connection(format!("{}: {why}", place(&url)));
         let request = retry.request(Method::GET, url.clone()).await?;

@@ -1,5 +1,6 @@
 //! What proxies, other releases and wrong routes answer.
 
+use std::assert_matches;
 use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -318,8 +319,9 @@ async fn a_list_has_no_silent_gap_and_no_endless_loop() {
             .list::<u8>("/")
             .collect()
             .await;
-        assert!(
-            matches!(items[..], [Ok(1), Err(ClientError::Undecodable(_)), _]),
+        assert_matches!(
+            items[..],
+            [Ok(1), Err(ClientError::Undecodable(_)), _],
             "{items:?}"
         );
         assert_has(&format!("{:?}", items[2]), expected);
@@ -334,9 +336,7 @@ async fn a_wrong_url_fails_at_once_and_shows_no_password() {
         &["http://me:sesame@a?b"],
         &["https://me:sesame@a"],
     ] {
-        assert!(
-            matches!(Client::new(urls), Err(ClientError::Invalid(text)) if !text.contains("sesame"))
-        );
+        assert_matches!(Client::new(urls), Err(ClientError::Invalid(text)) if !text.contains("sesame"));
     }
     let client = Client::new([url(scripted(vec![]).await).replace("//", "//me:sesame@")]).unwrap();
     for (path, expected) in [

@@ -1,5 +1,7 @@
 //! Commands and replies that JSON or the route cannot take.
 
+use std::assert_matches;
+
 use serde::{Deserialize, Serialize};
 use statehouse::inspect::{command_route, command_route_without_id};
 use statehouse::prelude::*;
@@ -65,10 +67,7 @@ async fn an_infinite_number_in_a_reply_or_a_refusal_is_an_error() {
     assert_eq!(send(Ask::Invert(2.0)).await.unwrap().value, Some(0.5));
     assert_eq!(send(Ask::Flag(true)).await.unwrap().value, None);
     let reply = send(Ask::Invert(0.0)).await;
-    assert!(
-        matches!(reply, Err(SendError::UnreadableReply(_))),
-        "{reply:?}"
-    );
+    assert_matches!(reply, Err(SendError::UnreadableReply(_)));
     let refused = send(Ask::RefuseWithInverse(2.0)).await;
     assert_eq!(refused, Err(SendError::Refused(Limit(Some(0.5)))));
     let refused = send(Ask::RefuseWithInverse(0.0)).await.unwrap_err();
@@ -87,15 +86,12 @@ async fn a_command_far_above_the_limit_gets_its_refusal() {
     let sent = client(port)
         .send(&RequestId::random(), &Ask::Note(note))
         .await;
-    assert!(
-        matches!(
-            sent,
-            Err(SendError::NotApplied(ClientError::Status {
-                status: 413,
-                ..
-            }))
-        ),
-        "{sent:?}"
+    assert_matches!(
+        sent,
+        Err(SendError::NotApplied(ClientError::Status {
+            status: 413,
+            ..
+        }))
     );
 }
 

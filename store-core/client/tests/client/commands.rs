@@ -1,5 +1,6 @@
 //! Commands and their errors, through the ready route.
 
+use std::assert_matches;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -32,13 +33,11 @@ async fn any_id_gets_its_typed_reply_or_refusal_once() {
         send("b").await,
         SendError::Refused(StoreRefusal::not_found::<Slot>(&3))
     );
-    assert!(
-        matches!(send("a").await, SendError::NotApplied(ClientError::Status { code: Some(code), .. }) if code == "id-reused")
-    );
-    assert!(matches!(
+    assert_matches!(send("a").await, SendError::NotApplied(ClientError::Status { code: Some(code), .. }) if code == "id-reused");
+    assert_matches!(
         send("..").await,
         SendError::NotApplied(ClientError::Invalid(_))
-    ));
+    );
     assert_eq!(store.view().len::<Run>(), 5);
 }
 
@@ -68,12 +67,9 @@ async fn a_lost_answer_is_repeated_only_while_its_receipt_is_kept() {
         });
         match later_commands {
             ..3 => assert_eq!(result.unwrap().version.get(), 1),
-            _ => assert!(
-                matches!(
-                    result,
-                    Err(SendError::Unknown(ClientError::Status { status: 412, .. }))
-                ),
-                "{result:?}"
+            _ => assert_matches!(
+                result,
+                Err(SendError::Unknown(ClientError::Status { status: 412, .. }))
             ),
         }
         assert_eq!(store.view().len::<Run>(), 1 + later_commands);
@@ -96,7 +92,7 @@ async fn a_command_without_an_id_is_repeated_and_leaves_no_receipt() {
     });
     assert_eq!(result.unwrap().version.get(), 2);
     let refused = client.send_without_id(&switch(1, 1, 0)).await;
-    assert!(matches!(refused, Err(SendError::Refused(_))));
+    assert_matches!(refused, Err(SendError::Refused(_)));
     let view = store.view();
     assert_eq!((view.version().get(), view.len::<Receipt>()), (2, 0));
 }
@@ -118,12 +114,9 @@ async fn a_server_that_is_down_is_passed_over_and_leaves_no_doubt() {
     let result = client_with(&[down], |it| it.timeout = Duration::from_secs(3))
         .send(&id, &command)
         .await;
-    assert!(
-        matches!(
-            result,
-            Err(SendError::NotApplied(ClientError::Connection(_)))
-        ),
-        "{result:?}"
+    assert_matches!(
+        result,
+        Err(SendError::NotApplied(ClientError::Connection(_)))
     );
 }
 
@@ -251,10 +244,7 @@ async fn a_later_call_never_repeats_a_command() {
         (other_port, text(), "unprotected"),
     ] {
         let ended = client(port).send(&id, &command).await.unwrap_err();
-        assert!(
-            matches!(&ended, SendError::Unknown(ClientError::Status { code: Some(code), .. }) if code == expected),
-            "{ended:?}"
-        );
+        assert_matches!(&ended, SendError::Unknown(ClientError::Status { code: Some(code), .. }) if code == expected);
     }
     // A restarted script takes a fresh version for its stored ID.
     let request = reqwest::Client::new().post(format!("{}/requests/{id}", url(port)));

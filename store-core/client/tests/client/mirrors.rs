@@ -1,5 +1,6 @@
 //! Mirrors and pages of the library's routes.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
@@ -40,10 +41,7 @@ async fn a_mirror_follows_reconnects_and_ends_with_its_last_handle() {
         while mirror.is_current() {
             soon(mirror.changed()).await.unwrap();
         }
-        assert!(matches!(
-            mirror.last_error(),
-            Some(ClientError::Connection(_))
-        ));
+        assert_matches!(mirror.last_error(), Some(ClientError::Connection(_)));
         let missed = send(3, 2).await;
         proxy.set(Flow::Open);
         let last = soon(mirror.wait_for(missed)).await.unwrap();

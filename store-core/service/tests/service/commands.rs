@@ -1,5 +1,7 @@
 //! Receipts, and commands that fail.
 
+use std::assert_matches;
+
 use store_core::Read as _;
 use store_service::{
     COMMAND_BYTES_MAX, CommandError, CommandOptions, Commands, REPLY_BYTES_MAX, Receipt, RequestId,
@@ -37,10 +39,7 @@ async fn a_bad_command_fails_alone_and_leaves_nothing() {
         (Increment::Conflict, "object already exists"),
     ] {
         let error = commands.send(&id(1), &command).await.unwrap_err();
-        assert!(
-            matches!(&error, CommandError::Failed { cause } if cause.contains(expected)),
-            "{error:?}"
-        );
+        assert_matches!(&error, CommandError::Failed { cause } if cause.contains(expected));
         assert!(
             !error.to_string().contains(expected),
             "a client sees the cause"
@@ -107,10 +106,7 @@ async fn the_limits_of_a_command_and_a_reply_are_named_and_can_be_raised() {
             .send(&id(1), command)
             .await
             .unwrap_err();
-        assert!(
-            matches!(error, CommandError::ReplyTooLarge { bytes, max: limit } if bytes > max && limit == max),
-            "{error:?}"
-        );
+        assert_matches!(error, CommandError::ReplyTooLarge { bytes, max: limit } if bytes > max && limit == max);
     }
     assert_eq!(store.view().version().get(), 0);
 

@@ -1,5 +1,6 @@
 //! An expired object whose cascade takes several transactions is renewed whole, or deleted whole.
 
+use std::assert_matches;
 use std::time::{Duration, SystemTime};
 
 use proposer::{Journal, JournalOptions};
@@ -90,8 +91,9 @@ async fn a_renewal_between_any_two_transactions_keeps_all_or_fails_also_after_a_
         let store_core::TransactionError::Rejected(refused) = refused else {
             panic!("{refused}")
         };
-        assert!(
-            matches!(refused.rule(), Some(ReferenceError::Expiring { .. })),
+        assert_matches!(
+            refused.rule(),
+            Some(ReferenceError::Expiring { .. }),
             "{refused}"
         );
         let mut tenant = store.watch(Watch::table::<Tenant>());

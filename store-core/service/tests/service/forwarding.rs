@@ -1,5 +1,6 @@
 //! The behaviour of a follower when forwarding fails.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -77,10 +78,7 @@ async fn a_call_that_outlasts_its_receipt_does_not_apply_again() {
     };
     let first = id(1).assume_new();
     let (ended, ()) = tokio::join!(biased; commands.send(&first, &Increment::Plain), others);
-    assert!(
-        matches!(&ended, Err(CommandError::Unknown(what)) if what.contains("receipt may be gone")),
-        "{ended:?}"
-    );
+    assert_matches!(&ended, Err(CommandError::Unknown(what)) if what.contains("receipt may be gone"));
     assert_eq!(value(&store), 4);
 }
 
@@ -91,10 +89,7 @@ async fn a_failure_after_a_lost_attempt_is_unknown_and_shows_no_cause() {
         .send(&id(1), &Increment::Conflict)
         .await
         .unwrap_err();
-    assert!(
-        matches!(&error, CommandError::Unknown(what) if !what.contains("counter")),
-        "{error}"
-    );
+    assert_matches!(&error, CommandError::Unknown(what) if !what.contains("counter"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,5 +1,6 @@
 //! Every stored object can be deleted, in every way, although the log stores a deleted object whole.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -175,10 +176,10 @@ fn only_one_deleted_object_is_exempt() {
     }
     let delete =
         |count| store.update(|tx| (0..count).try_for_each(|id| tx.delete::<Note>(&id).map(drop)));
-    assert!(matches!(
+    assert_matches!(
         delete(3),
         Err(TransactionError::Aborted(AbortReason::TooLarge { .. }))
-    ));
+    );
     delete(2).unwrap();
 }
 
@@ -227,13 +228,13 @@ async fn on_a_log_that_exempts_nothing_a_large_object_blocks_no_others() {
     let Err(EachError::Items(failed)) = ended else {
         panic!("{ended:?}")
     };
-    assert!(matches!(
+    assert_matches!(
         failed[..],
         [FailedItem {
             index: 1,
             error: ItemError::TooLarge
         }]
-    ));
+    );
     expire_until(&store, 1).await;
     assert!(store.view().get::<Note>(&1).is_some());
 }

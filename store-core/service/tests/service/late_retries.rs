@@ -1,5 +1,6 @@
 //! A retry never runs twice, however many commands of other clients have evicted its receipt.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
@@ -32,10 +33,10 @@ async fn large_replies_to_others_repeat_no_command_and_lock_out_no_client() {
             .await
             .map(|done| done.value)
     };
-    assert!(matches!(
+    assert_matches!(
         retry(random.clone()).await,
         Err(CommandError::ReceiptExpired { .. })
-    ));
+    );
     for text in [text.as_str(), random.as_str()] {
         assert_eq!(
             retry(text.parse().unwrap()).await,

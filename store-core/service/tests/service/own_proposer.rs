@@ -1,5 +1,6 @@
 //! Commands, reconcilers and the leader's work on proposers that have only the required methods.
 
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -52,10 +53,7 @@ async fn a_follower_applies_no_command_and_gives_no_answer_of_its_own() {
         (3, Increment::Refuse),
     ] {
         let error = on_copy.send(&id(number), &command).await.unwrap_err();
-        assert!(
-            matches!(&error, CommandError::Unavailable(why) if why.contains("not the leader")),
-            "{error:?}"
-        );
+        assert_matches!(&error, CommandError::Unavailable(why) if why.contains("not the leader"));
     }
     assert_eq!(
         (value(&copy), copy.view().digest()),
@@ -100,10 +98,8 @@ async fn work_runs_only_while_the_store_leads_and_each_time_with_a_greater_term(
     leader.close();
     assert_eq!((task.await.unwrap(), works().await), (WatchEnd::Closed, 0));
     let terms = terms.lock().unwrap();
-    assert!(
-        matches!(terms[..], [40, 41, leapt] if leapt > 1 << 48),
-        "{terms:?}"
-    );
+    assert_matches!(terms[..], [40, 41, leapt] if leapt > 1 << 48,
+        "{terms:?}");
 }
 
 /// Regression: after the number of receipts was lowered, each command deleted more of them than the log took, and failed.
@@ -154,7 +150,7 @@ fn a_cluster_that_cannot_raise_its_term_refuses_a_state_of_another_history() {
 
     log.term.send_replace(Some(Term::new(1)));
     let error = foreign();
-    assert!(matches!(error, RestoreStateError::TermNotRaised { .. }));
+    assert_matches!(error, RestoreStateError::TermNotRaised { .. });
     assert!(error.to_string().contains("Quorum::raise_term"), "{error}");
     assert_eq!(store.view().version(), Version::ZERO);
 

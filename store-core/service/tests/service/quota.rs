@@ -1,5 +1,7 @@
 //! Commands through a follower whose leader has reached its quota.
 
+use std::assert_matches;
+
 use proposer::ForwardError;
 use serde::{Deserialize, Serialize};
 use store_core::{Read as _, WriteTx};
@@ -54,7 +56,7 @@ async fn a_refusal_after_a_lost_attempt_is_unknown() {
     let (store, _) = following(vec![ForwardError::Lost]);
     store.set_quota(Some(0));
     let ended = Commands::new(&store).send(&id(1), &Toggle(1)).await;
-    assert!(matches!(ended, Err(CommandError::Unknown(_))), "{ended:?}");
+    assert_matches!(ended, Err(CommandError::Unknown(_)));
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! When a reconciler runs what.
 
+use std::assert_matches;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -239,7 +240,7 @@ async fn a_run_at_a_time_follows_the_jumps_of_the_clock() {
 
     clock.set(began + 90 * SECOND);
     sleep(SECOND * 3 / 2).await;
-    assert!(matches!(runs()[..], [(_, 3, _)]));
+    assert_matches!(runs()[..], [(_, 3, _)]);
     assert_eq!(status.stats().scheduled, 1);
     assert_eq!(
         std::thread::scope(|threads| threads.spawn(|| store.now()).join().unwrap()),

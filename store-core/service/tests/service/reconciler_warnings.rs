@@ -1,5 +1,6 @@
 //! A reconciler warns of a function that never rests, names the remedy, and does not flood the log.
 
+use std::assert_matches;
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, UNIX_EPOCH};
@@ -93,8 +94,6 @@ async fn a_function_that_keeps_asking_for_a_past_time_gets_a_warning() {
     );
     sleep(Duration::from_mins(5)).await;
     let messages = log.0.lock().unwrap();
-    assert!(
-        matches!(&messages[..], [only] if only.contains("a past time")),
-        "{messages:?}"
-    );
+    assert_matches!(&messages[..], [only] if only.contains("a past time"),
+        "{messages:?}");
 }

@@ -3,6 +3,7 @@
 
 #![expect(deprecated, reason = "released programs use these items")]
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use proposer::{Cluster as _, ClusterFuture, Handler};
@@ -188,10 +189,7 @@ async fn a_refusal_of_another_type_is_converted_or_reported_with_its_text() {
     let refused = later.send(&id(1), &Later(Increment::Refuse)).await;
     assert_eq!(refused, Err(CommandError::Refused(Renamed { value: 1 })));
     let refused = later.send(&id(2), &Later(Increment::RefuseWith(1))).await;
-    assert!(
-        matches!(&refused, Err(CommandError::UnreadableRefusal { text, cause }) if text == "too long" && cause.contains("`value`")),
-        "{refused:?}"
-    );
+    assert_matches!(&refused, Err(CommandError::UnreadableRefusal { text, cause }) if text == "too long" && cause.contains("`value`"));
 
     let _old_leader = Commands::<Untyped>::new(&store);
     let refused = typed.send(&id(3), &Increment::Refuse).await.unwrap_err();

@@ -1,5 +1,6 @@
 //! Retries that another release of the program sends or answers, and commands and replies that do not survive their encoding.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use ring::digest::{SHA256, digest};
@@ -281,10 +282,9 @@ async fn local_forwarded_and_repeated_calls_end_alike() {
             assert!(ends.iter().all(|end| *end == ends[0]), "case {case}");
             match &ends[0] {
                 Ok(reply) => assert!(cause.is_empty() && *reply != awkward(case), "case {case}"),
-                Err(error) => assert!(
-                    matches!(error, CommandError::Failed { cause: what } if what.contains(cause)),
-                    "{error:?}"
-                ),
+                Err(error) => {
+                    assert_matches!(error, CommandError::Failed { cause: what } if what.contains(cause));
+                }
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The rows of "Changing a table" against retries whose commands, replies and refusals contain the changed types.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::net::Ipv4Addr;
@@ -216,9 +217,7 @@ async fn a_later_format_is_never_misread_and_a_reply_without_notes_is_converted(
     replying!(Unnoted in Receipts, first::Lease, lease());
 
     let refused = repeated(Second, First).await;
-    assert!(
-        matches!(refused, Err(CommandError::UnreadableReply { cause }) if cause.contains("has format 2"))
-    );
+    assert_matches!(refused, Err(CommandError::UnreadableReply { cause }) if cause.contains("has format 2"));
     assert_eq!(repeated(First, Renamed).await.unwrap().seconds, 120);
     assert_eq!(repeated(Unnoted, Renamed).await.unwrap().seconds, 120);
 }
@@ -271,10 +270,7 @@ async fn a_command_that_the_leader_does_not_know_can_be_retried() {
     let removed = old.send(&id(1), &Sorted::Old).await;
     let _old_leader = Commands::<Sorted>::new(&store);
     for ended in [removed, new.send(&id(2), &Rotated::New).await] {
-        assert!(
-            matches!(&ended, Err(CommandError::Unavailable(_))),
-            "{ended:?}"
-        );
+        assert_matches!(&ended, Err(CommandError::Unavailable(_)));
     }
     assert_eq!(value(&store), 0);
     let _new_leader = Commands::<Rotated>::new(&store);

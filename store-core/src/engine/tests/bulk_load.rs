@@ -1,5 +1,6 @@
 //! Bulk loading of tables.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -112,25 +113,21 @@ fn bulk_loading_rejects_conflicting_objects() {
         (0..20_000).map(|number| thing(&format!("{number}"), &format!("n{number}"), &[1], &alive))
     };
     let with = |one: Arc<Thing>| Table::from_objects(others().chain([one])).unwrap_err();
-    assert!(matches!(
-        with(thing("77", "other", &[], &alive)),
-        CreateError::Exists { key, .. } if key == "77"
-    ));
-    assert!(matches!(
-        with(thing("other", "n9", &[], &alive)),
-        CreateError::Conflict { index: "name", holder, .. } if holder == "9"
-    ));
-    assert!(matches!(
+    assert_matches!(with(thing("77", "other", &[], &alive)),
+        CreateError::Exists { key, .. } if key == "77");
+    assert_matches!(with(thing("other", "n9", &[], &alive)),
+        CreateError::Conflict { index: "name", holder, .. } if holder == "9");
+    assert_matches!(
         with(thing("other", &"n".repeat(70_000), &[], &alive)),
         CreateError::KeyTooLong {
             index: "name",
             bytes: 70_002,
             ..
         }
-    ));
-    assert!(matches!(
+    );
+    assert_matches!(
         with(thing(&"i".repeat(70_000), "other", &[], &alive)),
         CreateError::KeyTooLong { index: "id", .. }
-    ));
+    );
     assert_eq!(alive.load(Ordering::Relaxed), 0);
 }

@@ -1,5 +1,6 @@
 //! Versions of a table compared with plain maps: forked, changed and dropped in any order, on any thread.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -395,13 +396,13 @@ fn an_index_can_be_added_to_a_table_in_use_and_dropped() {
     let taken = Index::<Thing, u32>::unique("len-unique", |thing, keys| {
         keys.push(&u32::try_from(thing.groups.len()).unwrap());
     });
-    assert!(matches!(
+    assert_matches!(
         table.add_index(taken),
         Err(CreateError::Conflict {
             index: "len-unique",
             ..
         })
-    ));
+    );
     assert_eq!(table.count(BY_LEN.eq(&2)), 165);
 
     assert!(table.drop_index("len"));

@@ -1,5 +1,7 @@
 //! What a deletion takes with it, in which order, and when it changes nothing.
 
+use std::assert_matches;
+
 use store_core::{AbortReason, BaseOf as _, Read as _, TransactionError, Watch};
 
 use super::tables::*;
@@ -193,12 +195,12 @@ fn a_cascade_that_fits_only_alone_fails_its_transaction_but_not_a_batch() {
         tx.create(host("b")).unwrap();
         tx.delete::<Host>("a")
     });
-    assert!(matches!(
+    assert_matches!(
         error,
         Err(TransactionError::Aborted(
             AbortReason::TooManyChanges { .. }
         ))
-    ));
+    );
     let report = store.batch(|batch| {
         batch.step(|tx| tx.create(host("b"))).unwrap();
         batch.step(|tx| tx.delete::<Host>("a")).map(drop)
@@ -247,7 +249,7 @@ fn batch_each_returns_an_item_whose_cascade_is_too_large() {
     let delete =
         |tx: &mut Tx<'_>, name: &&str| Hardware::write(tx, |tx| tx.delete::<Host>(name).map(drop));
     let failed = crate::support::failures(store.batch_each(&["a", "b"], delete));
-    assert!(matches!(
+    assert_matches!(
         failed[..],
         [
             (0, store_core::ItemError::TooLarge),
@@ -256,5 +258,5 @@ fn batch_each_returns_an_item_whose_cascade_is_too_large() {
                 store_core::ItemError::Rejected(store_core::DeleteError::NotFound { .. })
             )
         ]
-    ));
+    );
 }

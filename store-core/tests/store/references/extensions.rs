@@ -1,5 +1,6 @@
 //! Code that was written for a base keeps the references of tables that it does not know.
 
+use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use proposer::Payload as _;
@@ -104,10 +105,10 @@ fn a_portion_of_the_base_counts_the_earlier_changes() {
         tx.create(alarm(1, None, None))?;
         Ok(Hardware::write(tx, |tx| tx.delete_portion(Query::<Host>::all())).map(drop)?)
     });
-    assert!(matches!(
+    assert_matches!(
         full,
         Err(WriteError::Delete(DeleteError::TransactionFull { .. }))
-    ));
+    );
 }
 
 #[test]

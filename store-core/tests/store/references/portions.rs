@@ -1,5 +1,7 @@
 //! Deleting by query: an object and its cascade are one unit, and only the object counts.
 
+use std::assert_matches;
+
 use store_core::{DeleteError, Query, Store, TransactionError, WriteError};
 
 use super::tables::*;
@@ -32,10 +34,10 @@ fn the_first_cascade_may_exceed_the_portion_but_not_the_transaction() {
         tx.create(alarm(1, None, None))?;
         Ok(tx.delete_portion(Query::<Host>::all()).map(drop)?)
     });
-    assert!(matches!(
+    assert_matches!(
         after_a_change,
         Err(WriteError::Delete(DeleteError::TransactionFull { .. }))
-    ));
+    );
     assert_eq!(store.delete_where(Query::<Host>::all()).unwrap().count, 1);
     assert_eq!(contents(&store.view()), "");
 

@@ -1,5 +1,7 @@
 //! The two rules on each path that writes: a target must exist, and it stays while an object refers to it.
 
+use std::assert_matches;
+
 use proposer::{Loopback, StartError};
 use store_core::{
     DecodeError, Index, Meta, Object, Read as _, ReferenceError, References, Store, WriteError,
@@ -115,10 +117,10 @@ fn a_batch_goes_on_after_a_violation() {
     let store = store_of![host("a")];
     let machines = [machine(1, "a"), machine(2, "b"), machine(3, "a")];
     let ended = store.batch_each(&machines, |tx, it| tx.create(it.clone()).map(drop));
-    assert!(matches!(
+    assert_matches!(
         crate::support::failures(ended)[..],
         [(1, store_core::ItemError::Rejected(_))]
-    ));
+    );
     assert_eq!(contents(&store.view()), "host a, machine 1, machine 3");
 }
 

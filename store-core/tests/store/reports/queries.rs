@@ -1,5 +1,6 @@
 //! Finding objects.
 
+use std::assert_matches;
 use std::ops::Bound;
 
 use store_core::{PageError, Query, Read as _};
@@ -98,7 +99,7 @@ fn pages_show_one_version_whatever_changes() {
     assert_eq!(ids(&second.objects), ["k3", "k4", "k5"]);
     // Without the snapshot the token is refused, and a list can go on by key.
     let refused = store.view().page(BY_GROUP.eq("x"), 3, Some(&token));
-    assert!(matches!(refused, Err(PageError::OtherVersion { .. })));
+    assert_matches!(refused, Err(PageError::OtherVersion { .. }));
     let rest = Query::<Row>::key_range((Bound::Excluded("k2"), Bound::Unbounded));
     assert_eq!(ids(store.view().find(rest.limit(3))), ["k4", "k5", "k6"]);
 }

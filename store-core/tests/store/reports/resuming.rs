@@ -1,5 +1,6 @@
 //! Watches that go on from a past version.
 
+use std::assert_matches;
 use std::thread;
 
 use proposer::{HistoryError, Journal, JournalOptions, Loopback};
@@ -113,10 +114,7 @@ fn progress_never_leads_events() {
     let quiet = store.watch_from(Version::ZERO, Watch::query(BY_GROUP.eq("none")));
     assert_eq!(quiet.unwrap().progress().unwrap().version.get(), 1);
     let future = store.watch_from(Version::new(1_000), Watch::everything());
-    assert!(
-        matches!(future, Err(HistoryError::OutOfOrder { .. })),
-        "{future:?}"
-    );
+    assert_matches!(future, Err(HistoryError::OutOfOrder { .. }));
 
     let mut watch = store.watch(Watch::query(BY_GROUP.eq("x")));
     thread::scope(|scope| {

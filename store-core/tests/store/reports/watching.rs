@@ -1,5 +1,6 @@
 //! Watches of what happens now.
 
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
@@ -178,7 +179,7 @@ fn check_predicates(store: &Store<Rows>) {
         let mut other = store.watch(Watch::everything());
         create(store, [row(&number.to_string(), "x", number)]);
         let end = careless.recv().unwrap_err();
-        assert!(matches!(end, WatchEnd::Panicked { .. }), "{end}");
+        assert_matches!(end, WatchEnd::Panicked { .. });
         assert_eq!(other.recv().unwrap().events().len(), 1);
     }
     assert_eq!(store.view().len::<Row>(), 5);

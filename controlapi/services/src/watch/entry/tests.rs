@@ -1,5 +1,7 @@
 //! Checks which changes match each filter.
 
+use std::assert_matches;
+
 use proposer::Loopback;
 use store_core::{Kind, Object, Store, Subscription};
 use store_objects::Id;
@@ -543,7 +545,7 @@ fn the_entries_of_all_watches_are_limited() {
         .map(|_| limit.count(ENTRIES_MAX).unwrap())
         .collect();
     let refusal = limit.count(ENTRIES_MAX).unwrap_err();
-    assert!(matches!(refusal, Refusal::WatchEntriesFull), "{refusal}");
+    assert_matches!(refusal, Refusal::WatchEntriesFull);
     let small = limit.count(ENTRIES_FREE);
     assert!(small.is_ok(), "a small watch succeeds");
     drop(many);

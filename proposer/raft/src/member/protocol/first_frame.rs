@@ -1,6 +1,5 @@
 //! Answers connections while a member does not run yet: one message each.
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ use crate::member::protocol::{ACCEPT_PAUSE, CONNECT_TIMEOUT};
 use crate::transport::Transport;
 
 /// Answers every greeting with an error.
-pub(crate) async fn refuse_all(transport: &dyn Transport, why: String) -> Infallible {
+pub(crate) async fn refuse_all(transport: &dyn Transport, why: String) -> ! {
     let refusal = move |_| Frame::failed(&io::Error::other(&*why));
     answer_once(transport, Arc::new(refusal)).await
 }
@@ -21,7 +20,7 @@ pub(crate) async fn refuse_all(transport: &dyn Transport, why: String) -> Infall
 pub(super) async fn answer_once(
     transport: &dyn Transport,
     answer: Arc<dyn Fn(u8) -> Frame + Send + Sync>,
-) -> Infallible {
+) -> ! {
     loop {
         let Ok(handshake) = transport.accept().await else {
             sleep(ACCEPT_PAUSE).await;

@@ -3,7 +3,6 @@
 //! The question takes the place of the greeting. So any member answers it, whatever its ID and its cluster, and it changes nothing there.
 //! In particular, an empty member does not adopt the cluster that is about to end.
 
-use std::convert::Infallible;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -125,7 +124,7 @@ pub(super) fn answer(dialer: &Dialer, is_forcing: bool) -> Frame {
 }
 
 /// Answers the roll calls of other forces, and refuses all other connections.
-pub(crate) async fn answer_while_forcing(dialer: &Dialer) -> Infallible {
+pub(crate) async fn answer_while_forcing(dialer: &Dialer) -> ! {
     let own = dialer.clone();
     let answer = move |kind| match kind {
         kind::ROLL_CALL => answer(&own, true),

@@ -3,6 +3,7 @@
 //! 1. While one listed server works, each call ends with its true result, and each mirror becomes current and stays so.
 //! 2. A mirror shows what the server has, or says why it cannot.
 
+use std::assert_matches;
 use std::future::pending;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
@@ -137,10 +138,7 @@ async fn follow_the_caller(mut random: Random) {
         cut.notify_waiters();
         let Some(is_on) = step else {
             let refusal = soon(mirror.wait_for(Version::new(u64::MAX))).await;
-            assert!(matches!(
-                refusal,
-                Err(ClientError::Status { status: 401, .. })
-            ));
+            assert_matches!(refusal, Err(ClientError::Status { status: 401, .. }));
             continue;
         };
         let on = random.number() % 6;

@@ -162,7 +162,7 @@ impl Both {
         let ours = self.run_in_store::<O>(operation)?;
         let theirs = match self.run_in_sqlite(O::TABLE, operation) {
             Err(rusqlite::Error::SqliteFailure(error, _))
-                if error.extended_code == SQLITE_CONSTRAINT_FOREIGNKEY =>
+                if error.extended_code.get() == SQLITE_CONSTRAINT_FOREIGNKEY =>
             {
                 Outcome::Violation
             }

@@ -18,7 +18,6 @@ pub use crate::schema::kind::{KindDef, ListedIn};
 pub use crate::schema::tables::StateView;
 pub use crate::store::read::LatestView;
 pub use crate::view::groups::Groups;
-pub use crate::view::pagination::{Page, PageToken};
 pub use crate::view::rows::Rows;
 pub use crate::wait::position::ParsePositionError;
 pub use crate::wait::wait_for::{Closed, WaitFor, WaitTimeoutError};

@@ -53,14 +53,6 @@ pub fn is_demoted_manager(node: &Node) -> bool {
     role == Some(NodeRole::Worker) && is_manager_process(node)
 }
 
-/// The former name of [`is_manager_process`].
-#[cfg_attr(not(show_deprecated), doc(hidden))]
-#[deprecated(since = "0.2.3", note = "use `is_manager_process`")]
-#[must_use]
-pub fn is_stated(node: &Node) -> bool {
-    is_manager_process(node)
-}
-
 /// Returns the node id of the manager that an engine is paired with.
 #[must_use]
 pub fn manager_of(engine: &Node) -> Option<&str> {

@@ -19,7 +19,7 @@ use crate::request_id::RequestId;
 /// During an upgrade, a member that still uses this trait gets the text of each typed refusal. A member that uses `TypedCommand` gets
 /// [`CommandError::UnreadableRefusal`] for a refusal that has only a text. So it does for a receipt that has passed through the saved state
 /// of a member with release 0.2.2. [`Refusal::from_text`](crate::Refusal::from_text) can convert such texts.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 #[deprecated(
     since = "0.2.3",
     note = "implement `TypedCommand`: add `type Error`, and rename `apply` to `execute`"
@@ -37,7 +37,7 @@ pub trait Command: Serialize + DeserializeOwned + Send + Sync + 'static {
     fn apply(&self, tx: &mut WriteTx<'_, Self::Schema>) -> Result<Self::Reply, Failure>;
 }
 
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 #[diagnostic::do_not_recommend]
 impl<C: Command> TypedCommand for C {
     type Schema = C::Schema;
@@ -53,7 +53,7 @@ impl<C: Command> TypedCommand for C {
 /// applied the command and never will.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 #[deprecated(since = "0.2.3", note = "`Commands::send` returns a `CommandError`")]
 pub enum CallError {
     /// [`Command::apply`] returned an error, whose text this is, up to 4 KiB. A retry with the same ID gets the same error.
@@ -88,7 +88,7 @@ where
     ///
     /// # Errors
     /// See [`CallError`].
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
+    #[doc(hidden)]
     #[deprecated(since = "0.2.3", note = "use `send_without_id`")]
     pub async fn call(&self, command: &C) -> Result<Committed<C::Reply>, CallError> {
         self.send_without_id(command).await.map_err(call_error)
@@ -98,7 +98,7 @@ where
     ///
     /// # Errors
     /// See [`CallError`].
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
+    #[doc(hidden)]
     #[deprecated(since = "0.2.3", note = "use `send`")]
     pub async fn call_with_id(
         &self,

@@ -64,19 +64,6 @@ impl<S: Schema> WriteTx<'_, S> {
         Ok(Deleted { count, more })
     }
 
-    /// The former name of [`delete_portion`](Self::delete_portion).
-    ///
-    /// # Errors
-    /// Those of `delete_portion`.
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
-    #[deprecated(
-        since = "0.2.5",
-        note = "this deletes only a portion; use `Store::delete_where` for all objects, or `delete_portion` and check `more`"
-    )]
-    pub fn delete_where<O: Kind<S>>(&mut self, query: Query<O>) -> Result<Deleted, DeleteError> {
-        self.delete_portion(query)
-    }
-
     /// Deletes the next portion after a place: at most `limit` objects, in at most `steps_max` steps. An error does not undo deletions.
     #[inline(never)]
     pub(crate) fn delete_after<O: Kind<S>>(

@@ -17,7 +17,7 @@ use crate::object::{fnv, purpose};
 type Hashed<T = u128> = Result<T, Error>;
 
 /// Returns the hash of an object. `None` if serde cannot serialize it.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub fn content_hash(object: &impl Serialize) -> Option<u128> {
     purpose::storing(|| object.serialize(Hasher)).ok()
 }

@@ -96,11 +96,6 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// promise is about that one. `#[object(exact)]` sets this constant, and makes debug builds test the promise at each write.
     const ENCODING_IS_EXACT: bool = false;
 
-    /// Has no effect.
-    #[doc(hidden)]
-    #[deprecated(since = "0.2.5", note = "use `#[object(exact)]`")]
-    const IS_PLAIN: bool = false;
-
     /// Set by the derive: the encoding is what serde writes for the type, as `MessagePack`.
     #[doc(hidden)]
     const IS_DERIVED: bool = false;
@@ -227,7 +222,7 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
 }
 
 /// Receives the types of tables. Unlike a function in each `KindDef`, it costs no compile time until a program uses it.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub trait TypeVisitor {
     /// Receives a type with an encoding of its own.
     fn encoded<O: Object>(&mut self);

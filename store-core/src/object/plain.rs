@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::SystemTime;
 
 /// Equal values of the type have the same keys.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub trait Plain: PartialEq {}
 
 macro_rules! plain {
@@ -27,7 +27,7 @@ impl<A: Plain, B: Plain> Plain for (A, B) {}
 
 /// Compares values of `T` if it is [`Plain`]. The compiler takes the function of [`NotPlain`] only if there is no other.
 #[derive(Debug)]
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub struct Probe<T>(PhantomData<T>);
 
 impl<T: Plain> Probe<T> {
@@ -38,7 +38,7 @@ impl<T: Plain> Probe<T> {
 }
 
 /// Completes [`Probe`].
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub trait NotPlain {
     /// Returns false, because equal values of another type may have different keys.
     #[must_use]

@@ -65,7 +65,7 @@ pub(super) fn is_within_stowed() -> bool {
     expect(unreachable_pub, reason = "only `messagepack` exports it")
 )]
 #[inline]
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub fn decoding<R>(work: impl FnOnce() -> R) -> R {
     with(Purpose::Decoding, work)
 }

@@ -23,7 +23,7 @@ use crate::wait::sync::{Mutex, lock};
 use crate::wait::ticket::{Ticket, Verdict};
 
 /// # Backups
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Prepares a backup, on any member of a cluster. It contains everything that was committed before, and is encrypted with the key of
     /// this member's log, if that has one. A thread of its own writes it, while commits continue.
     ///
@@ -40,7 +40,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// For a schedule, end with [`Backup::to_dir`], which keeps the newest backups. [`Store::restore`] puts a backup into a running store.
     pub fn backup(&self) -> Backup<S> {
         Backup {
-            store: Store::of(Arc::clone(&self.inner)),
+            store: self.clone(),
             key: None,
             allows_stale: false,
         }

@@ -13,8 +13,8 @@ use crate::store::Store;
 use crate::wait::pending::Pending;
 
 /// A batch in progress; see [`Store::batch`].
-pub struct Batch<'a, S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
-    store: &'a Store<S, P>,
+pub struct Batch<'a, S: Schema> {
+    store: &'a Store<S>,
     open: Option<OpenTransaction<'a, S>>,
     /// Number of steps in the open transaction.
     steps: usize,
@@ -63,7 +63,7 @@ pub struct BatchError<E> {
 }
 
 /// # Large changes
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Runs a closure that makes many atomic steps. Returns when all of them are committed.
     ///
     /// The batch collects steps in one transaction until it has
@@ -83,7 +83,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     /// Waits until the log has committed every transaction. Holds the writer lock between steps.
     pub fn batch<E>(
         &self,
-        batch: impl FnOnce(&mut Batch<'_, S, P>) -> Result<(), E>,
+        batch: impl FnOnce(&mut Batch<'_, S>) -> Result<(), E>,
     ) -> Result<BatchReport, BatchError<E>> {
         let _timer = self.shared().options.timer(Operation::Batch);
         self.check_process().map_err(|reason| BatchError {
@@ -145,7 +145,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> Batch<'_, S, P> {
+impl<S: Schema> Batch<'_, S> {
     /// Runs one atomic step. If it returns an error, its changes are undone and the batch continues.
     ///
     /// The returned value is available at once, but it is committed only with the batch. If the open transaction has no room for the
@@ -227,7 +227,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Batch<'_, S, P> {
     }
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> std::fmt::Debug for Batch<'_, S, P> {
+impl<S: Schema> std::fmt::Debug for Batch<'_, S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Batch")
             .field("sent", &self.sent.len())

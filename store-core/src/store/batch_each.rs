@@ -78,7 +78,7 @@ impl<E: fmt::Display> fmt::Display for EachError<E> {
 
 impl<E: fmt::Debug + fmt::Display> std::error::Error for EachError<E> {}
 
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Applies each item in an atomic step of its own, in as few transactions as the limits allow. Returns when all items are committed.
     ///
     /// Prefer it to [`Store::batch`] if one bad item must not stop the others: if `apply` returns an error, its changes are undone, and

@@ -17,7 +17,7 @@ use crate::wait::pending::Committed;
 /// A deletion gives up when it has found this often that the rest is no smaller than before. A single burst of writes does not end it.
 const SETBACKS_MAX: usize = 4;
 
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Deletes an object with its [cascade](crate::References), however large that is. Other writers take their turns meanwhile.
     ///
     /// It first checks every reference and rule of the whole cascade, and deletes nothing if one refuses. Then each transaction deletes one

@@ -29,7 +29,7 @@ use crate::wait::pending::Committed;
 /// Index entries that one transaction reads at most. Reading them takes about as long as deleting a portion.
 const STEPS_MAX: usize = 2_000;
 
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Deletes all objects of a query, however many and large they are. Other writers take their turns meanwhile.
     ///
     /// Each transaction deletes one [portion](WriteTx::delete_portion) and reads at most 2 000 index entries, and only one is in flight. So

@@ -66,7 +66,7 @@ enum Stage<S: Schema> {
 }
 
 /// # Watching
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Returns a snapshot, and then all matching changes after it, without a gap. On a member that has
     /// [no state](Snapshot::has_state) yet, the first item comes when it has one.
     ///
@@ -89,13 +89,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
             owes_warning: false,
             stage: Stage::Snapshot,
         }
-    }
-
-    /// Like [`Store::follow`], but continues after a position.
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
-    #[deprecated(since = "0.2.3", note = "use `follow(watch).after(position)`")]
-    pub fn follow_from(&self, position: Position, watch: Watch<S>) -> Follow<S> {
-        self.follow(watch).after(position)
     }
 
     /// Waits until the store is closed or its log has failed, and returns which. Adds no cost to commits.

@@ -9,7 +9,7 @@ use crate::schema::changes::Changes;
 use crate::store::Store;
 
 /// # Monitoring
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Returns statistics of the store.
     #[must_use]
     pub fn stats(&self) -> Stats {

@@ -12,7 +12,7 @@ use crate::store::Store;
 use crate::wait::sync::lock;
 
 /// # Indexes and memory
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Adds an index to a table in use, and fills it.
     ///
     /// The index exists only in this store, not in the log, in saved states or on other replicas. Snapshots taken before do not have

@@ -37,12 +37,10 @@ pub(crate) mod health;
 
 mod maintenance;
 
-mod deprecated;
 pub(crate) mod replay;
 pub(crate) mod restore_error;
 
 use std::fmt;
-use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -79,8 +77,7 @@ use crate::schema::changes::Changes;
 /// | know whether this replica leads | [`leading_term`](Self::leading_term) | [`cluster`](Self::cluster) for the other members |
 /// | monitor it | [`stats`](Self::stats), [`failure`](Self::failure) | |
 ///
-/// A clone is another handle of the same store. Dropping the last handle stops the log, as does [`Store::close`]. The type is `Store<S>` on
-/// every log.
+/// A clone is another handle of the same store. Dropping the last handle stops the log, as does [`Store::close`].
 ///
 /// # Forks
 /// A store on a `Journal` or a `Raft` member belongs to the process that has opened that log. So a daemon forks first, and then opens both.
@@ -89,9 +86,8 @@ use crate::schema::changes::Changes;
 /// the store fails, and so does each write, linearizable read, backup, wait and new watch. Closing or dropping the store touches no file,
 /// and [`view`](Self::view) returns the state at the fork. The child must not change indexes or limits, or wait on a watch or another
 /// handle from before the fork, because those calls may block for ever.
-pub struct Store<S: Schema, P: Proposer<Changes<S>> = AnyProposer<Changes<S>>> {
+pub struct Store<S: Schema> {
     inner: Arc<Inner<S>>,
-    log: PhantomData<fn() -> P>,
 }
 
 struct Inner<S: Schema> {
@@ -109,23 +105,11 @@ impl<S: Schema> Inner<S> {
     }
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
-    fn retyped<Q: Proposer<Changes<S>>>(self) -> Store<S, Q> {
-        Store::of(self.inner)
-    }
-
-    const fn of(inner: Arc<Inner<S>>) -> Self {
-        Self {
-            inner,
-            log: PhantomData,
-        }
-    }
-
+impl<S: Schema> Store<S> {
     /// Returns a weak handle, which does not keep the store open.
-    #[doc(hidden)]
-    pub fn downgrade(&self) -> impl Fn() -> Option<Self> + Send + Sync + use<S, P> {
+    pub fn downgrade(&self) -> impl Fn() -> Option<Self> + Send + Sync + use<S> {
         let inner = Arc::downgrade(&self.inner);
-        move || inner.upgrade().map(Self::of)
+        move || inner.upgrade().map(|inner| Self { inner })
     }
 
     /// For `store-service`: fails in a forked child. Call it before you take any lock of the store.
@@ -143,13 +127,15 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> Clone for Store<S, P> {
+impl<S: Schema> Clone for Store<S> {
     fn clone(&self) -> Self {
-        Self::of(Arc::clone(&self.inner))
+        Self {
+            inner: Arc::clone(&self.inner),
+        }
     }
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> fmt::Debug for Store<S, P> {
+impl<S: Schema> fmt::Debug for Store<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Store")
             .field("state", &self.view())

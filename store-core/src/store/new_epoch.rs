@@ -14,7 +14,7 @@ use crate::store::restore_error::RestoreStateError;
 use crate::wait::pending::Committed;
 
 /// # Continuing after a loss
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Runs a closure as a transaction that begins a new epoch. Watches cannot resume from before it, and learn that from
     /// [`HistoryError::Compacted`](proposer::HistoryError::Compacted).
     ///

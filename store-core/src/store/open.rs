@@ -39,7 +39,7 @@ impl<S: Schema> Store<S> {
     }
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Stops the log and ends all watches. The committed state stays readable through snapshots.
     ///
     /// The directory of a `Journal` or of a `Raft` member can then be opened again, even if other handles of this store still exist.
@@ -56,7 +56,7 @@ pub(crate) fn open<S: Schema>(
     options: StoreOptions,
     first_backup: Option<FirstBackup>,
 ) -> Result<Store<S>, StartError> {
-    Inner::open(AnyProposer::new(proposer), options, first_backup).map(Store::of)
+    Inner::open(AnyProposer::new(proposer), options, first_backup).map(|inner| Store { inner })
 }
 
 impl<S: Schema> Inner<S> {

@@ -8,7 +8,7 @@ use crate::schema::changes::Changes;
 use crate::store::Store;
 
 /// # The quota
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Limits the [encoded size of the state](crate::Stats::state_bytes) to this many bytes, so that clients cannot fill the memory. `None`
     /// removes the quota. By default, there is none.
     ///

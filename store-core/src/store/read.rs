@@ -18,7 +18,7 @@ use crate::wait::ticket::{Ticket, Verdict, complete_all};
 use crate::wait::wait_for::{Versions, WaitFor};
 
 /// # Reading
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Returns the committed state. In a cluster, it may be a moment behind other members; [`Store::view_latest`] is not.
     ///
     /// A new member of a cluster [has no state](Snapshot::has_state) yet, and queries on its snapshot panic. So use [`Store::try_view`] in code

@@ -70,10 +70,7 @@ impl<S: Schema> Replay<S> {
     /// # Errors
     /// If neither memory nor the log reaches back that far, the watch needs an object that the log lacks, or the store has begun a new
     /// history.
-    pub(crate) fn next<P: Proposer<Changes<S>>>(
-        &mut self,
-        store: &Store<S, P>,
-    ) -> Result<Part<S>, HistoryError> {
+    pub(crate) fn next(&mut self, store: &Store<S>) -> Result<Part<S>, HistoryError> {
         let live = store.subscribe(self.watch.clone());
         // Read the history only after subscribing, so that `live` receives all later commits.
         let bytes_max = if store.shared().limits(&self.watch) {
@@ -135,11 +132,7 @@ impl<S: Schema> Replay<S> {
     /// Reads the next part from the log. Adds old objects if earlier entries contain them.
     ///
     /// Leaves out a deletion if the log has only the object's tombstone, and the watch does not want that key.
-    fn read<P: Proposer<Changes<S>>>(
-        &mut self,
-        store: &Store<S, P>,
-        through: Version,
-    ) -> Result<Vec<Past<S>>, HistoryError> {
+    fn read(&mut self, store: &Store<S>, through: Version) -> Result<Vec<Past<S>>, HistoryError> {
         let (log, after) = (store.proposer(), self.from.version);
         let changes = log
             .first_changes_between(after, through, PART_BYTES)
@@ -179,11 +172,7 @@ impl<S: Schema> Replay<S> {
     }
 
     /// Returns the error for a transaction of which the log has too little for this watch. The watch can resume after it.
-    fn gone_before<P: Proposer<Changes<S>>>(
-        &self,
-        oldest: Version,
-        store: &Store<S, P>,
-    ) -> HistoryError {
+    fn gone_before(&self, oldest: Version, store: &Store<S>) -> HistoryError {
         let now = store.view().position();
         HistoryError::Compacted {
             asked: self.from.version,

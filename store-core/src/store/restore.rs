@@ -28,7 +28,7 @@ use crate::wait::sync::{Mutex, lock};
 type Amend<'a, S> = &'a dyn Fn(&WriteTx<'_, S>, &mut WriteTx<'_, S>) -> Result<(), String>;
 
 /// # Restoring
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Replaces the whole state with a saved one, in one transaction. Watchers receive the difference. A new epoch begins.
     ///
     /// Call it on the leader, if the store must keep running. Otherwise, prefer to create a new log from the backup: with the subcommand

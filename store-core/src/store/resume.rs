@@ -16,7 +16,7 @@ use crate::watch::Watch;
 use crate::watch::subscription::{Live, Origin, Part, Source, Subscription, WatchEnd};
 
 /// # Watches that report their gaps
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Watches all commits from now on. Prefer it to `Store::follow` if you need no snapshot, and want an error when you fall behind.
     pub fn watch(&self, watch: Watch<S>) -> Subscription<S> {
         let source = match self.check_process() {
@@ -111,23 +111,6 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
                 resume_from: replay.delivered(),
             })
         }))
-    }
-
-    /// Like [`Store::watch_from`], for clients that know a version but not its epoch.
-    ///
-    /// # Errors
-    /// Like [`Store::position_of`] and [`Store::watch_from`].
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
-    #[deprecated(
-        since = "0.2.3",
-        note = "use `watch_from(store.position_of(version)?, watch)`"
-    )]
-    pub fn watch_from_version(
-        &self,
-        version: Version,
-        watch: Watch<S>,
-    ) -> Result<Subscription<S>, HistoryError> {
-        self.watch_from(self.position_of(version)?, watch)
     }
 
     /// Returns the position of a version, for clients that resume a watch and do not know the epoch.

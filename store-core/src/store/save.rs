@@ -15,7 +15,7 @@ const ENCRYPTED: &str = "nothing was saved, because the log is encrypted, and `s
     encrypted copy, or `Store::save_plain` for a plain one";
 
 /// # Saving
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Writes the committed state as plain text, and returns its position. Commits continue meanwhile.
     ///
     /// Use it to feed a read replica. For a backup, prefer [`Store::backup`], which saves the newest state of a cluster, and encrypts it if

@@ -16,7 +16,7 @@ use crate::store::Store;
 use crate::wait::wait_for::{Closed, StateArrival};
 
 /// # Leadership
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Returns the term that this replica leads. `None` if it follows, has lost its quorum, or is closed. It works with every proposer.
     ///
     /// The term is the fencing token of the leadership. Send it with each request to another system, and let that system reject terms
@@ -95,7 +95,7 @@ impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
     }
 
     /// Returns a future that completes when the term or having a state may have changed since this call. It fails when the log has ended.
-    fn next_change(&self) -> impl Future<Output = Result<(), Closed>> + Send + use<S, P> {
+    fn next_change(&self) -> impl Future<Output = Result<(), Closed>> + Send + use<S> {
         let mut own = self.shared().standing.next_change();
         let mut of_cluster = self.cluster().map(Cluster::changed);
         // The end of the log comes first, because the future of a stopped cluster may be ready for ever.

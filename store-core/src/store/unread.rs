@@ -8,7 +8,7 @@ use crate::schema::changes::Changes;
 use crate::store::Store;
 
 /// # The limit for watchers
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Limits the transactions that all watchers together have not read, while the store has a quota. Default: 96 MiB.
     ///
     /// A transaction counts once, with the encoded size of all its old and new objects; a deleted object counts as both. Transactions that

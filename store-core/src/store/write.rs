@@ -16,7 +16,7 @@ use crate::store::Store;
 use crate::wait::pending::{Committed, Pending};
 
 /// # Writing
-impl<S: Schema, P: Proposer<Changes<S>>> Store<S, P> {
+impl<S: Schema> Store<S> {
     /// Runs a closure as a transaction, and returns when it is committed.
     ///
     /// The closure sees the writes of earlier transactions that are still in flight. If the log aborts one of them, the store retries the

@@ -15,21 +15,14 @@ use crate::view::pagination::PageError;
 #[derive(Debug, Default)]
 pub(super) struct PageStart {
     pub(super) place: Place,
-    /// The [hash of the order](Table::order_hashes) in which the place lies.
+    /// The [hash of the order](Table::order_hash) in which the place lies.
     pub(super) order: u32,
-}
-
-/// Hashes of the table's format, and of the variants and fields of the keys. They are 0 for ascending built-in keys in format 1.
-struct OrderHashes {
-    whole: u32,
-    /// Without the `Reverse` parts, as in the tokens of release 0.2.6.
-    undirected: u32,
 }
 
 impl<O: Object> Table<O> {
     /// Returns the start of the page after an entry of an index, or of the primary key.
     pub(super) fn page_start(&self, index: Option<usize>, place: Place) -> PageStart {
-        let order = self.order_hashes(index).map_or(0, |hashes| hashes.whole);
+        let order = self.order_hash(index).unwrap_or(0);
         PageStart { place, order }
     }
 
@@ -39,31 +32,17 @@ impl<O: Object> Table<O> {
         index: Option<usize>,
         start: &PageStart,
     ) -> Result<(), PageError> {
-        let Some(key) = &start.place.key else {
-            return Ok(());
-        };
-        // Release 0.2.6 wrote such a token for this order, but any release writes it for the opposite order. The key tells them apart, if
-        // the last object of the previous page still has it.
-        let is_undirected =
-            |hashes: &OrderHashes| start.order == hashes.undirected && self.has_entry(index, key);
-        match self.order_hashes(index) {
-            Some(hashes) if start.order != hashes.whole && !is_undirected(&hashes) => {
+        match self.order_hash(index) {
+            Some(order) if start.place.key.is_some() && start.order != order => {
                 Err(PageError::OtherRelease)
             }
             _ => Ok(()),
         }
     }
 
-    fn has_entry(&self, index: Option<usize>, key: &[u8]) -> bool {
-        let table = self.view();
-        let mut entries = table.entries(index, KeyRange::of_forms(key, None), false);
-        entries
-            .next()
-            .is_some_and(|(run, at)| table.entry_key(index, &run, at) == key)
-    }
-
-    /// Returns `None` if there are no entries. Their order does not matter then.
-    fn order_hashes(&self, index: Option<usize>) -> Option<OrderHashes> {
+    /// Returns a hash of the table's format, and of the variants, fields and directions of the keys. It is 0 for ascending built-in keys
+    /// in format 1. Returns `None` if there are no entries, because their order does not matter then.
+    fn order_hash(&self, index: Option<usize>) -> Option<u32> {
         let (run, at) = self.view().entries(index, KeyRange::all(), false).next()?;
         let (object, mut description) = (self.row(run.slots()[at]), KeyBuf::new());
         if O::FORMAT != 1 {
@@ -76,14 +55,12 @@ impl<O: Object> Table<O> {
         let mut hasher = crc32fast::Hasher::new();
         hasher.update(&primary.names);
         hasher.update(&index.names);
-        let undirected = hasher.clone().finalize();
         for (owner, directions) in [(b"k", primary.directions), (b"i", index.directions)] {
             if !directions.is_empty() {
                 hasher.update(owner);
                 hasher.update(&directions);
             }
         }
-        let whole = hasher.finalize();
-        Some(OrderHashes { whole, undirected })
+        Some(hasher.finalize())
     }
 }

@@ -5,13 +5,8 @@ use std::fmt;
 use proposer::{Epoch, LogPosition, Version};
 
 use crate::engine::Share;
-use crate::object::query::Query;
 use crate::schema::Schema;
-use crate::schema::kind::Kind;
 use crate::schema::tables::{StateView, Tables};
-use crate::view::cursor::Place;
-use crate::view::page_start::PageStart;
-use crate::view::pagination::{Page, PageError, PageToken};
 use crate::view::read::Read;
 use crate::view::read::sealed::Sealed;
 use crate::wait::position::Position;
@@ -97,59 +92,6 @@ impl<S: Schema> Snapshot<S> {
             epoch: self.epoch(),
             version: self.version(),
         }
-    }
-
-    /// Returns one page of a query's result: the first page, or the one that starts at a token. A page has at most `size`
-    /// objects; a `size` of 0 counts as 1.
-    ///
-    /// # Errors
-    /// If the token is from another version. All pages of a result must be read at the same version.
-    ///
-    /// # Complexity
-    /// O(log n) to find the start of the page.
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
-    #[deprecated(
-        since = "0.2.3",
-        note = "use `Read::page_after` or `Read::page_by_index`, whose tokens survive writes"
-    )]
-    #[expect(
-        clippy::needless_pass_by_value,
-        reason = "a query is made for one call"
-    )]
-    pub fn page<O: Kind<S>>(
-        &self,
-        query: Query<O>,
-        size: usize,
-        after: Option<&PageToken>,
-    ) -> Result<Page<O>, PageError> {
-        self.require_state()?;
-        let (before, start) = match after {
-            Some(token) if (token.epoch, token.version) != (self.epoch(), self.version()) => {
-                return Err(PageError::OtherVersion {
-                    token: token.version,
-                    snapshot: self.version(),
-                });
-            }
-            Some(token) => {
-                let (scan, key) = (token.scan, Some(token.key.clone()));
-                let (place, order) = (Place { scan, key }, token.order);
-                (token.objects_before, PageStart { place, order })
-            }
-            None => (0, PageStart::default()),
-        };
-        // An empty page would have no last object to continue from.
-        let size = size.max(1);
-        let table = self.root.tables.get::<O>();
-        let (objects, next, _) = table.page_at(&query, size, &start)?;
-        let next = next.map(|PageStart { place, order }| PageToken {
-            epoch: self.epoch(),
-            version: self.version(),
-            objects_before: before + size,
-            scan: place.scan,
-            key: place.key.unwrap_or_default(),
-            order,
-        });
-        Ok(Page { objects, next })
     }
 
     /// Calls `visit` with every object: table by table in schema order, by primary key within a table.

@@ -10,8 +10,6 @@ fn types_that_outlive_a_call_are_send_and_sync() {
     check::<Table<Job>>();
     check::<Snapshot<Runner>>();
     check::<Query<Job>>();
-    check::<Page<Job>>();
-    check::<PageToken>();
     check::<Watch<Runner>>();
     check::<Subscription<Runner>>();
     check::<EventBatch<Runner>>();

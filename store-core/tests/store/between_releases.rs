@@ -1,11 +1,6 @@
 //! Each row of "Changing a table" against each value that passes between two releases of a program: page tokens, positions, digests and
 //! backups. The tests of `store-service` do the same for receipts and replies.
 
-#![expect(
-    deprecated,
-    reason = "the tokens of `Snapshot::page` pass between releases, too"
-)]
-
 use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,8 +8,8 @@ use std::sync::Arc;
 use proposer::{Journal, JournalOptions, Loopback};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Checked, Followed, Index, Key, Kind, Meta, Object, PageError, PageToken, Query, Read,
-    RuleError, Rules, Schema, Snapshot, StateView, Store, Watch, check_backup, schema,
+    Checked, Followed, Index, Key, Kind, Meta, Object, PageError, Query, Read, RuleError, Rules,
+    Schema, Snapshot, StateView, Store, Watch, check_backup, schema,
 };
 
 const JOBS: u16 = 6;
@@ -173,7 +168,7 @@ type Pager = Box<dyn Fn(usize, Option<&str>) -> Page>;
 
 /// What a release makes of the jobs that the first one has written.
 struct Seen {
-    /// `page_after`, `page_by_index` and `page`, each forwards and backwards.
+    /// `page_after` and `page_by_index`, each forwards and backwards.
     pagers: Vec<Pager>,
     digest: String,
     backup: Vec<u8>,
@@ -192,22 +187,15 @@ fn pagers<S: Schema, O: Kind<S> + Job>(view: &Snapshot<S>) -> Vec<Pager> {
                 O::by_index()
             };
             let query = if method % 2 == 1 { query.rev() } else { query };
-            let page = match method / 2 {
-                0 => view.page_after(query, size, token)?,
-                1 => view.page_by_index(query, size, token)?,
-                _ => {
-                    let token = token.map(str::parse::<PageToken>).transpose()?;
-                    let page = view.page(query, size, token.as_ref())?;
-                    return Ok((
-                        numbers(page.objects),
-                        page.next.map(|next| next.to_string()),
-                    ));
-                }
+            let page = if method < 2 {
+                view.page_after(query, size, token)?
+            } else {
+                view.page_by_index(query, size, token)?
             };
             Ok((numbers(page.objects), page.next))
         })
     };
-    (0..6).map(pager).collect()
+    (0..4).map(pager).collect()
 }
 
 /// Opens the log of the first release, and checks that a position of that release continues here.
@@ -297,10 +285,7 @@ fn tokens_work_or_are_refused_and_free_changes_keep_positions_digests_and_backup
             for (method, (from, to)) in from.pagers.iter().zip(&to.pagers).enumerate() {
                 let what = format!("{change}, method {method}");
                 let is_honoured = continues(from, to, &what);
-                // The tokens of `page` do not name their query, so they survive a new name of the index.
-                let expected = honoured[usize::from(method >= 2)]
-                    || (method >= 4 && change == "rename an index");
-                assert_eq!(is_honoured, expected, "{what}");
+                assert_eq!(is_honoured, honoured[usize::from(method >= 2)], "{what}");
             }
             let checked = (to.check)(&from.backup);
             assert_eq!(checked, Some((JOBS.into(), to.digest.clone())), "{change}");

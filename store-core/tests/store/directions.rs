@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use store_core::{Index, Key, KeyBuf, Meta, Object, PageError, Query, Table};
+use store_core::{Index, Key, Meta, Object, PageError, Query, Table};
 
 #[derive(Debug, Serialize, Deserialize, Object)]
 #[index(desc(rank), id)]
@@ -17,15 +17,6 @@ struct Job {
 
 #[derive(Key)]
 struct Pair<A, B>(A, B);
-
-/// `Reverse<u8>` as release 0.2.6 has it: it does not describe its order.
-struct OldReverse(u8);
-
-impl Key for OldReverse {
-    fn encode(&self, out: &mut KeyBuf) {
-        Reverse(self.0).encode(out);
-    }
-}
 
 /// Returns a table of eight jobs whose index "order" has this key, and the query for that index.
 macro_rules! ordered {
@@ -95,17 +86,7 @@ fn a_token_of_another_direction_is_refused() {
 }
 
 #[test]
-fn a_token_of_release_0_2_6_continues_an_unchanged_index() {
-    let (old, mut new) = (
-        ordered!(|job| OldReverse(job.rank)),
-        ordered!(|job| Reverse(job.rank)),
-    );
-    assert_eq!(continued(&old, &new), Ok(8));
-    // Without the last job of the page, the token could also be one of the opposite order.
-    new.0.delete(&6).unwrap();
-    assert_eq!(continued(&old, &new), Err(PageError::OtherRelease));
-
-    // With `desc`, the order was always known: its hash is that of the fields alone.
+fn the_hash_of_a_descending_index_is_that_of_its_fields() {
     let token = jobs()
         .page_by_index(Job::BY_RANK_AND_ID.all(), 2, None)
         .unwrap()

@@ -11,8 +11,6 @@ mod corpus;
 mod costs;
 mod crate_keys;
 mod delete_where;
-#[expect(deprecated, reason = "it tests that these methods keep working")]
-mod deprecated;
 mod derive_options;
 mod digest;
 mod directions;

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use crate::support::*;
 use proposer::Loopback;
 use proptest::prelude::*;
-use store_core::{PageError, PageToken, Query, Read, Store, Watch};
+use store_core::{Query, Read, Store, Watch};
 
 fn sample() -> LocalStore {
     let store = store();
@@ -239,78 +239,6 @@ fn an_index_that_is_not_listed_is_a_mistake() {
     sample().view().count(NOWHERE.eq("x"));
 }
 
-#[test]
-#[expect(deprecated, reason = "it tests `Snapshot::page`")]
-fn a_page_token_belongs_to_its_version() {
-    let store = sample();
-    let page = store.view().page(Query::<Job>::all(), 2, None).unwrap();
-    let token = page.next.unwrap();
-    assert_eq!(token.to_string().parse::<PageToken>().unwrap(), token);
-    create(&store, [job("z")]);
-    let other = store
-        .view()
-        .page(Query::<Job>::all(), 2, Some(&token))
-        .unwrap_err();
-    assert_matches!(other, PageError::OtherVersion { .. });
-
-    // The same version of another history is another state.
-    let mut options = options();
-    options.clock = Arc::new(|| SystemTime::UNIX_EPOCH + Duration::from_hours(1));
-    let stranger = Store::with_options(Loopback::new(), options).unwrap();
-    create(&stranger, ["a", "b", "c"].map(job));
-    let view = stranger.view();
-    assert_eq!(view.version(), token.version());
-    let other = view.page(Query::<Job>::all(), 2, Some(&token)).unwrap_err();
-    assert_matches!(other, PageError::OtherVersion { .. });
-
-    for text in [
-        "",
-        "1-2",
-        "1-2-3-4-5",
-        "1-2-3-4-zz",
-        "x-2-3-4-44",
-        "1-2-3-4-44-5",
-        "+1-2-3-4-44",
-        "01-2-3-4-44",
-        "1-2-3-4-+4",
-        "1-2-3-4-4A",
-        "1-2-3-\u{e9}\u{e9}",
-    ] {
-        assert_eq!(
-            text.parse::<PageToken>(),
-            Err(PageError::Malformed(text.to_owned()))
-        );
-    }
-}
-
-/// A token is text that a client hands back: one that was tampered with gave objects that the query does not find.
-#[test]
-#[expect(deprecated, reason = "it tests `Snapshot::page`")]
-fn a_page_token_leads_nowhere_outside_of_its_query() {
-    let view = sample().view();
-    let begun = |query: &Query<Job>| {
-        let token = view.page(query.clone(), 1, None).unwrap().next.unwrap();
-        let text = token.to_string();
-        text[..=text.rfind('-').unwrap()].to_owned()
-    };
-    for (query, key) in [
-        (BY_WORKER.eq("w1"), ""),
-        (BY_WORKER.eq("w1").rev(), "ff"),
-        (Query::key_range(&"b".to_owned()..=&"c".to_owned()), ""),
-        (
-            Query::key_range(&"b".to_owned()..=&"c".to_owned()).rev(),
-            "ff",
-        ),
-    ] {
-        let token: PageToken = (begun(&query) + key).parse().unwrap();
-        let page = view.page(query.clone(), 9, Some(&token)).unwrap();
-        let mut found: Vec<_> = page.objects.iter().map(|job| job.id.as_str()).collect();
-        let inside = ids(view.find(query));
-        found.retain(|id| !inside.contains(id));
-        assert_eq!(found, [""; 0]);
-    }
-}
-
 /// A query and the predicate that says the same.
 type Sample = (Query<Job>, Box<dyn Fn(&Job) -> bool>);
 
@@ -392,7 +320,6 @@ proptest! {
     /// A query finds what its predicate accepts, each object once; backwards gives the same in the opposite order; and
     /// pages of any size, put together, are the whole.
     #[test]
-    #[expect(deprecated, reason = "it tests `Snapshot::page`")]
     fn a_query_is_its_predicate(jobs in jobs(), seed in query(), size in 1_usize..7) {
         let store = store();
         create(&store, jobs.clone());
@@ -411,13 +338,13 @@ proptest! {
         ] {
             prop_assert_eq!(ids(view.find(query.clone())), expected.clone(), "{:?}", query);
             let mut paged = Vec::new();
-            let mut token = None;
+            let mut token: Option<String> = None;
             loop {
-                let page = view.page(query.clone(), size, token.as_ref()).unwrap();
+                let page = view.page_by_index(query.clone(), size, token.as_deref()).unwrap();
                 prop_assert!(page.objects.len() <= size);
                 paged.extend(page.objects.iter().map(|job| job.id.clone()));
                 match page.next {
-                    Some(next) => token = Some(next.to_string().parse().unwrap()),
+                    Some(next) => token = Some(next),
                     None => break,
                 }
             }

@@ -359,14 +359,15 @@ fn a_nested_transaction_is_rejected_even_through_another_store() {
 
 /// A page of size 0 claimed to be the last one.
 #[test]
-#[expect(deprecated, reason = "it tests `Snapshot::page`")]
 fn paging_with_size_zero_reaches_the_end() {
     let store = store();
     create(&store, ["a", "b", "c"].map(job));
     let view = store.view();
-    let (mut token, mut all) = (None, Vec::new());
+    let (mut token, mut all) = (None::<String>, Vec::new());
     loop {
-        let page = view.page(Query::<Job>::all(), 0, token.as_ref()).unwrap();
+        let page = view
+            .page_after(Query::<Job>::all(), 0, token.as_deref())
+            .unwrap();
         all.extend(page.objects.iter().map(|job| job.id.clone()));
         token = page.next;
         if token.is_none() {

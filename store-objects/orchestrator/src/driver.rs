@@ -60,7 +60,7 @@ pub struct Handle {
 ///
 /// # Errors
 /// If the operating system cannot start a thread.
-pub fn start<P>(store: impl OrchestratedStore<P>, ids: IdSource) -> io::Result<Handle> {
+pub fn start(store: impl OrchestratedStore, ids: IdSource) -> io::Result<Handle> {
     store.start_loops(ids)
 }
 
@@ -79,8 +79,8 @@ pub fn start_with_reports(
     spawn(store, ids, Reports::new(is_reported))
 }
 
-/// A [`Store`] whose schema is [`Orchestration`], or extends it. `P` is the store's second parameter.
-pub trait OrchestratedStore<P> {
+/// A [`Store`] whose schema is [`Orchestration`], or extends it.
+pub trait OrchestratedStore {
     /// Implements [`start`].
     ///
     /// # Errors
@@ -88,7 +88,7 @@ pub trait OrchestratedStore<P> {
     fn start_loops(self, ids: IdSource) -> io::Result<Handle>;
 }
 
-impl<S: Schema, P: Proposer<Changes<S>>> OrchestratedStore<P> for Store<S, P>
+impl<S: Schema> OrchestratedStore for Store<S>
 where
     Orchestration: BaseOf<S>,
     Cluster: Kind<S>,
@@ -98,9 +98,7 @@ where
     Task: Kind<S>,
 {
     fn start_loops(self, ids: IdSource) -> io::Result<Handle> {
-        #[expect(deprecated, reason = "the public signature takes a store of any type")]
-        let store = self.erase();
-        spawn(store, ids, Reports::default())
+        spawn(self, ids, Reports::default())
     }
 }
 
@@ -181,17 +179,14 @@ impl Drop for Handle {
 ///
 /// # Blocking
 /// Until everything is committed.
-pub fn commit<P: Proposer<Changes<Orchestration>>>(
-    store: &Store<Orchestration, P>,
-    plan: &Plan,
-) -> Result<(), TransactionError<!>> {
+pub fn commit(store: &Store<Orchestration>, plan: &Plan) -> Result<(), TransactionError<!>> {
     commit_in(store, plan, store.view().epoch()).map(drop)
 }
 
 /// Commits a plan, unless a restore has ended its epoch: the addresses in it may have other owners in the restored state. Returns
 /// the tasks that it could not delete.
-fn commit_in<S: Schema, P: Proposer<Changes<S>>>(
-    store: &Store<S, P>,
+fn commit_in<S: Schema>(
+    store: &Store<S>,
     plan: &Plan,
     epoch: Epoch,
 ) -> Result<Refusals, TransactionError<!>>
@@ -207,9 +202,7 @@ where
                 Grant::Note { .. } | Grant::UpdateNote { .. } => Content::Status,
                 _ => Content::Data,
             };
-            let fits = Orchestration::write(tx, |tx| {
-                fits(tx, plan.bytes_max, content, |tx| grant.apply(tx))
-            })?;
+            let fits = Orchestration::write(tx, |tx| fits(tx, content, |tx| grant.apply(tx)))?;
             fits.then_some(()).ok_or(Superseded)
         })?;
     }
@@ -217,7 +210,7 @@ where
     let refused = write_what_applies(store, plan.steps(), |tx, step| {
         check(tx)?;
         let apply = |tx: &mut WriteTx<'_, Orchestration>| plan.apply(step, tx);
-        match Orchestration::write(tx, |tx| fits(tx, plan.bytes_max, Content::of(step), apply)) {
+        match Orchestration::write(tx, |tx| fits(tx, Content::of(step), apply)) {
             Ok(true) => return Ok(()),
             Ok(false) => too_large.push(step.clone()),
             Err(Kept { task, reason }) => drop(kept.insert(task, reason)),
@@ -226,7 +219,6 @@ where
         Err(Superseded)
     })?;
     let mut smaller = Plan::new(plan.now());
-    smaller.bytes_max = plan.bytes_max;
     let mut explained = BTreeSet::new();
     for step in too_large.iter().chain(refused) {
         if let [_, .., created @ Change::Create(_)] = &step[..] {

@@ -95,8 +95,4 @@ pub use store_specs::{
     SpecCheck, fill_in_networks, is_current, may_roll_back, network_obstacle, rollback_obstacle,
     update_spec_at,
 };
-#[doc(inline)]
-#[cfg_attr(not(show_deprecated), doc(hidden))]
-#[expect(deprecated, reason = "released")]
-pub use store_specs::{end_needless_pause, replace_spec, update_spec};
 pub use tasks::is_attachment;

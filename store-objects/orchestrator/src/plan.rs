@@ -23,8 +23,6 @@ pub struct Plan {
     now: SystemTime,
     /// When the pause began that ends with this plan.
     pub(crate) paused_at: Option<SystemTime>,
-    /// A maximum size of a transaction that applies besides the log's.
-    pub(crate) bytes_max: Option<usize>,
     pub(crate) reports: Reports,
     pub(crate) grants: Vec<Grant>,
     steps: Vec<Step>,
@@ -185,7 +183,6 @@ impl Plan {
         Self {
             now,
             paused_at: None,
-            bytes_max: None,
             reports: Reports(None),
             grants: Vec::new(),
             steps: Vec::new(),
@@ -198,18 +195,6 @@ impl Plan {
     #[must_use]
     pub const fn after_pause(mut self, start: SystemTime) -> Self {
         self.paused_at = Some(start);
-        self
-    }
-
-    /// Sets a maximum size of a transaction. A lower limit of the log still applies.
-    #[must_use]
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
-    #[deprecated(
-        since = "0.2.7",
-        note = "remove the call: the loops ask the store for the limit of its log"
-    )]
-    pub const fn with_log_limit(mut self, bytes: usize) -> Self {
-        self.bytes_max = Some(bytes);
         self
     }
 

@@ -27,16 +27,13 @@ use crate::update_note::UpdateNote;
 ///
 /// # Blocking
 /// Until everything is committed.
-pub fn rewind<P: Proposer<Changes<Orchestration>>>(
-    store: &Store<Orchestration, P>,
-    now: SystemTime,
-) -> Result<(), TransactionError<!>> {
+pub fn rewind(store: &Store<Orchestration>, now: SystemTime) -> Result<(), TransactionError<!>> {
     rewind_in(store, now)
 }
 
 /// Like [`rewind`], also for an extension.
-pub(crate) fn rewind_in<S: Schema, P: Proposer<Changes<S>>>(
-    store: &Store<S, P>,
+pub(crate) fn rewind_in<S: Schema>(
+    store: &Store<S>,
     now: SystemTime,
 ) -> Result<(), TransactionError<!>>
 where

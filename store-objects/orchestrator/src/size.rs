@@ -41,12 +41,10 @@ impl Content {
 /// Runs a write, and returns whether it fits into a transaction and leaves room for statuses. If not, the caller must undo it.
 pub(crate) fn fits(
     tx: &mut WriteTx<'_, Orchestration>,
-    plan_bytes_max: Option<usize>,
     content: Content,
     write: impl FnOnce(&mut WriteTx<'_, Orchestration>) -> Result<(), Dropped>,
 ) -> Result<bool, Dropped> {
-    let known = [tx.bytes_max(), plan_bytes_max].into_iter().flatten();
-    let bytes_max = known.min().unwrap_or(TRANSACTION_BYTES_MAX);
+    let bytes_max = tx.bytes_max().unwrap_or(TRANSACTION_BYTES_MAX);
     let (first, before) = (tx.changes().len(), tx.bytes());
     write(tx)?;
     let bytes = tx.bytes() - before;

@@ -4,8 +4,8 @@ use proposer::Proposer;
 use store_core::{Changes, EachError, ItemError, Schema, Store, TransactionError, WriteTx};
 
 /// Like [`Store::batch_each`], but skips the steps that `apply` rejects. Returns the steps that are too large for the log.
-pub(crate) fn write_what_applies<'i, S: Schema, P: Proposer<Changes<S>>, I, E>(
-    store: &Store<S, P>,
+pub(crate) fn write_what_applies<'i, S: Schema, I, E>(
+    store: &Store<S>,
     steps: &'i [I],
     apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
 ) -> Result<Vec<&'i I>, TransactionError<!>> {

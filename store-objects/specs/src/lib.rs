@@ -45,6 +45,4 @@ pub use outdated::{SpecCheck, is_current, predates_limit};
 #[doc(hidden)]
 pub use replace_spec::has_same_previous_release;
 pub use replace_spec::update_spec_at;
-#[expect(deprecated, reason = "released")]
-pub use replace_spec::{end_needless_pause, replace_spec, update_spec};
 pub use rollback::{may_roll_back, rollback_obstacle};

@@ -64,37 +64,6 @@ pub fn update_spec_at(
     review_pause(state, service, if is_scaled { "scaled" } else { "changed" });
 }
 
-/// Like [`update_spec_at`], with the time of the system instead of the store's clock.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
-#[deprecated(since = "0.2.9", note = "use `update_spec_at` with `tx.now()`")]
-pub fn update_spec(
-    state: &impl Read<Schema = Orchestration>,
-    service: &mut Service,
-    spec: &Shared<ServiceSpec>,
-    version: Version,
-) {
-    update_spec_at(state, service, spec, version, SystemTime::now());
-}
-
-/// The first half of [`update_spec_at`]. It cannot see the tasks, so it takes a spec for good unless its update is incomplete.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
-#[deprecated(since = "0.2.7", note = "use `update_spec_at`")]
-pub fn replace_spec(service: &mut Service, spec: &Shared<ServiceSpec>, version: Version) {
-    let is_good = !matches!(
-        update_state(service),
-        UpdateState::Updating | UpdateState::Paused
-    );
-    set_status(service, spec, false);
-    set_spec(service, spec, version, is_good);
-}
-
-/// The second half of [`update_spec_at`]: ends a pause if no task with an earlier spec remains.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
-#[deprecated(since = "0.2.7", note = "use `update_spec_at`")]
-pub fn end_needless_pause(state: &impl Read<Schema = Orchestration>, service: &mut Service) {
-    review_pause(state, service, "scaled");
-}
-
 /// Whether a service is global, and has had a task.
 fn is_deployed_globally(state: &impl Read<Schema = Orchestration>, service: &Service) -> bool {
     let mut tasks = state.find(task::BY_SERVICE.eq(Id::new(&service.id)));
@@ -247,8 +216,7 @@ mod tests {
     }
 
     #[test]
-    #[expect(deprecated, reason = "released")]
-    fn without_tasks_the_state_of_the_update_decides_about_the_previous_spec() {
+    fn a_request_resumes_an_update_and_keeps_the_last_good_spec() {
         let (oldest, current, newest) = (1, 2, 3);
         for (state, previous) in [
             (UpdateState::Unknown, current),
@@ -269,7 +237,13 @@ mod tests {
             };
             let replaced = |next| {
                 let mut service = service.clone();
-                replace_spec(&mut service, &next, Version { index: 7 });
+                set_status(&mut service, &next, false);
+                set_spec(
+                    &mut service,
+                    &next,
+                    Version { index: 7 },
+                    previous == current,
+                );
                 assert_eq!(service.spec, Some(next));
                 assert_eq!(service.spec_version, Some(Version { index: 7 }));
                 (service.update_status, service.previous_spec)

@@ -11,7 +11,7 @@ const TRANSACTIONS_MAX: usize = 16_384;
 
 /// A state, and all changes that follow.
 #[derive(Debug)]
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub struct TrackedState<S: Schema> {
     view: Snapshot<S>,
     changes: SubscriptionStream<S>,
@@ -19,7 +19,7 @@ pub struct TrackedState<S: Schema> {
 
 /// A state, and its changes up to the chosen version. Its methods encode every object, so call them on a blocking thread.
 #[derive(Debug)]
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub struct ReachedState<S: Schema> {
     view: Snapshot<S>,
     transactions: Vec<EventBatch<S>>,

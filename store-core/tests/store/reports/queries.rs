@@ -83,23 +83,20 @@ fn descending_order_is_the_reverse() {
 
 /// kubernetes/kubernetes#141399: pages skipped or repeated objects while others were deleted.
 #[test]
-#[expect(deprecated, reason = "it tests `Snapshot::page`")]
-fn pages_show_one_version_whatever_changes() {
+fn pages_neither_skip_nor_repeat_objects_while_others_are_deleted() {
     let store = store();
     create(
         &store,
         (0..10).map(|number| row(&format!("k{number}"), "x", number)),
     );
     let view = store.view();
-    let first = view.page(BY_GROUP.eq("x"), 3, None).unwrap();
+    let first = view.page_after(BY_GROUP.eq("x"), 3, None).unwrap();
     let token = first.next.unwrap();
     delete(&store, "k2");
     delete(&store, "k3");
-    let second = view.page(BY_GROUP.eq("x"), 3, Some(&token)).unwrap();
+    let second = view.page_after(BY_GROUP.eq("x"), 3, Some(&token)).unwrap();
     assert_eq!(ids(&second.objects), ["k3", "k4", "k5"]);
-    // Without the snapshot the token is refused, and a list can go on by key.
-    let refused = store.view().page(BY_GROUP.eq("x"), 3, Some(&token));
-    assert_matches!(refused, Err(PageError::OtherVersion { .. }));
-    let rest = Query::<Row>::key_range((Bound::Excluded("k2"), Bound::Unbounded));
-    assert_eq!(ids(store.view().find(rest.limit(3))), ["k4", "k5", "k6"]);
+    // A later snapshot continues after the deleted object.
+    let later = store.view().page_after(BY_GROUP.eq("x"), 3, Some(&token));
+    assert_eq!(ids(&later.unwrap().objects), ["k4", "k5", "k6"]);
 }

@@ -11,9 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use store_core::{Committed, Position};
-use store_service::http_forms::{
-    ASK, BAD_REQUEST, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE,
-};
+use store_service::http_forms::{ASK, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
 use store_service::{FirstUse, RequestId, TypedCommand, check_finite};
 
 use crate::answer::{JSON, Prospect};
@@ -99,7 +97,7 @@ impl Client {
     ///
     /// # Cancel safety
     /// After the future is dropped, the command may still be applied.
-    pub async fn send_without_id<C: RemoteCommand>(
+    pub async fn send_repeatable<C: RemoteCommand>(
         &self,
         command: &C,
     ) -> Result<Committed<C::Reply>, SendError<C::Refusal>> {
@@ -199,8 +197,8 @@ impl Client {
                 // A route that ignores the header runs each attempt, so the question for a version leaves a doubt, too.
                 Some(Outcome::Unknown) | None => outcome = Outcome::Unknown,
             }
-            // Release 0.2.13 refuses the question. Each answer proves that no earlier question has run.
-            let is_answered = asks && (problem.since.is_some() || problem.code == BAD_REQUEST);
+            // Each answer proves that no earlier question has run.
+            let is_answered = asks && problem.since.is_some();
             if problem.since.is_some() && !asks && may_have_run() {
                 // The receipt of an earlier attempt may be gone, perhaps of one from an earlier call.
                 outcome = Outcome::Unknown;

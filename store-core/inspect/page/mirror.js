@@ -51,8 +51,8 @@ export function mirror(url, show) {
     if (type === "complete") objects = incoming;
     if (type === "complete" || type === "changes") tell();
     if (type !== "heartbeat") return;
-    // It may have waited in buffers, so it counts from the time of the server's read. Release 0.2.9 omits that time.
-    const age = elapsed_ms === undefined ? 0 : performance.now() - began - elapsed_ms;
+    // It may have waited in buffers, so it counts from the time of the server's read.
+    const age = performance.now() - began - elapsed_ms;
     began += Math.min(age, 0); // This clock is slower than the server's.
     stayCurrentFor(PATIENCE_MS - Math.max(age, 0));
   }

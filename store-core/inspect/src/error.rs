@@ -192,10 +192,7 @@ impl<E: Refusal> From<CommandError<E>> for HttpError {
             Cause::UnreadableReply { .. } => shown(UNREADABLE_REPLY, Applied),
             Cause::IdReused => shown("id-reused", NotApplied),
             Cause::Failed { .. } => shown(FAILED, NotApplied),
-            Cause::TooLarge { bytes } => {
-                excess(COMMAND_TOO_LARGE, bytes as u64, COMMAND_BYTES_MAX as u64)
-            }
-            Cause::OverLimit { bytes, max } => excess(COMMAND_TOO_LARGE, bytes as u64, max as u64),
+            Cause::TooLarge { bytes, max } => excess(COMMAND_TOO_LARGE, bytes as u64, max as u64),
             Cause::ReplyTooLarge { bytes, max } => {
                 excess("reply-too-large", bytes as u64, max as u64)
             }

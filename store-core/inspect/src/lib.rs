@@ -63,5 +63,4 @@ pub use feed::Feed;
 pub use inspector::{AccessChosen, AccessUnchosen, HasAccess, Inspector};
 pub use metrics::Metrics;
 pub use probes::probes;
-#[expect(deprecated, reason = "released programs use it")]
-pub use query::{query_events, query_page};
+pub use query::query_page;

@@ -1,36 +1,22 @@
-//! A query of the program's own routes: in pages, and as server-sent events.
+//! Serves a query of the program's own routes in pages.
 
 use std::sync::Arc;
 
 use axum::extract;
-use axum::http::{HeaderMap, Uri};
+use axum::http::Uri;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
-use store_core::{
-    AbortReason, EventBatch, Kind, PageError, Position, Query, Read as _, ResultChange, Schema,
-    Snapshot, Store, Watch,
-};
+use store_core::{Kind, PageError, Query, Read as _, Schema, Snapshot, Store};
 
-use crate::changes::{self, Check};
 use crate::error::HttpError;
-use crate::json;
 use crate::limits::{self, fitting, require_state};
-use crate::output::{self, Show, one_line};
+use crate::output::{self, Show};
 use crate::page_token::{Seal, is_sealed};
-
-const RESET: &str = r#"{"reset":true}"#;
 
 #[derive(Deserialize)]
 struct Parameters {
     after: Option<String>,
     limit: Option<usize>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "lowercase")]
-enum Change<'a, O, K: ?Sized> {
-    Put(&'a O),
-    Delete(&'a K),
 }
 
 /// Serves a page of a query's result as JSON: `{"objects": [...], "next": TOKEN}`. On the last page, `next` is `null`.
@@ -134,86 +120,5 @@ impl<S: Schema> PageRequest<S> {
             |first: &Arc<O>| show(first).is_ok_and(|it| (secrecy.shows_key)(first, &it));
         let page = self.view.page_after(query.clone(), 1, None);
         page.is_ok_and(|page| page.objects.iter().all(shows_key))
-    }
-}
-
-/// Serves the changes of a query's result as server-sent events. The data of an event is one line of JSON:
-///
-/// | data | meaning |
-/// |---|---|
-/// | `{"reset": true}` | Read the result again, with [`query_page`]. Then apply the events that follow. |
-/// | `[{"put": OBJECT}, {"delete": KEY}]` | In one transaction, these objects have entered the result or changed, or have left it. |
-/// | `[]` | Nothing has changed, but the ID is newer. |
-///
-/// A client that reconnects sends the ID of its last event as `Last-Event-ID`, as browsers do, and continues on any member. It gets a
-/// reset without that header, if the history in memory lacks that position, and if it falls more than 1 024 transactions behind. A reset also
-/// replaces more than 1 000 changes or about 4 MiB at once. So a slow client takes bounded memory; limit the number of clients yourself.
-///
-/// The order of the query has no effect. The stream ends when the store is closed, or its member has lost the quorum.
-///
-/// # Errors
-/// Status 400 if `Last-Event-ID` is no position, and 503 if this member has no state, or is behind that position and reaches no leader.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
-#[deprecated(
-    since = "0.2.9",
-    note = "a client goes silently wrong after a status 503, after a release that changes the objects, and with keys above 2^53; use `Feed::stream`"
-)]
-pub async fn query_events<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
-    store: &Store<S>,
-    query: Query<O>,
-    headers: &HeaderMap,
-) -> Result<Response, HttpError> {
-    let after = headers.get("last-event-id").filter(|id| !id.is_empty());
-    let after = after.map(|id| String::from_utf8_lossy(id.as_bytes()).parse::<Position>());
-    let mut after = after
-        .transpose()
-        .map_err(|error| HttpError::bad_request(format!("Last-Event-ID: {error}")))?;
-    require_state(&store.view())?;
-    if after.is_some_and(|it| it.version > store.view().version()) {
-        // The watch would skip all changes up to a version that no member has.
-        let latest = store.view_latest().await?.version();
-        after.take_if(|it| it.version > latest);
-    }
-    let follow = store.follow(Watch::query(query.clone()).with_bookmarks());
-    let (follow, store) = (follow.after(after), store.downgrade());
-    let check = move || check(store());
-    let body = changes::body(follow, check, ":\n\n", move |position, batch| {
-        let data = batch.and_then(|batch| data(batch, &query));
-        format!(
-            "id: {position}\ndata: {}\n\n",
-            data.as_deref().unwrap_or(RESET)
-        )
-    });
-    Ok(output::stream("text/event-stream", body))
-}
-
-/// Returns `None` if the client must read the result again. The page then also reports an object that has no JSON form.
-fn data<S: Schema, O: Kind<S, Key: Serialize> + Serialize>(
-    batch: &EventBatch<S>,
-    query: &Query<O>,
-) -> Option<String> {
-    let (mut changes, mut objects) = (Vec::new(), Vec::new());
-    for change in batch.results(query) {
-        changes.push(match change {
-            ResultChange::Entered(new) | ResultChange::Changed { new, .. } => {
-                objects.push(new);
-                Change::Put(&**new)
-            }
-            ResultChange::Left { old, new } => Change::Delete(old.or(new)?.key()),
-        });
-    }
-    if fitting(objects.iter().copied()) < objects.len() {
-        return None;
-    }
-    Some(one_line(&json::to_string(&changes).ok()?))
-}
-
-async fn check<S: Schema>(store: Option<Store<S>>) -> Option<Check> {
-    let latest = store?.view_latest();
-    match latest.await.map_err(|error| error.reason) {
-        Ok(view) => Some(Check::Latest(view.version())),
-        // A read replica has no linearizable reads.
-        Err(AbortReason::NotLeader { .. }) => Some(Check::Skipped),
-        Err(_) => None,
     }
 }

@@ -542,21 +542,6 @@ fn a_mirror_is_a_result_of_its_query_and_as_fresh_as_its_heartbeat() {
     });
 }
 
-#[tokio::test(start_paused = true)]
-#[expect(deprecated, reason = "released programs use it")]
-async fn query_events_end_without_a_quorum_but_not_on_a_read_replica() {
-    let (mut world, follower) = (World::new(0), Arc::new(Follower::default()));
-    world.write();
-    world.sync(0);
-    let replica = Store::new(Arc::clone(&follower)).unwrap();
-    follower.restore(&*world.backup).unwrap();
-    for (store, ends) in [(&world.members[0].1, true), (&replica, false)] {
-        let response = store_inspect::query_events(store, shown(), &HeaderMap::new()).await;
-        let whole = timeout(14 * SECOND, to_bytes(response.unwrap().into_body(), 1_000));
-        assert_eq!(whole.await.is_ok(), ends);
-    }
-}
-
 /// Each stream kept its snapshot for up to five minutes, however much the store had changed since.
 #[tokio::test(start_paused = true)]
 async fn a_stalled_result_counts_towards_the_limit_for_watchers() {

@@ -120,11 +120,13 @@ pub enum CommandError<E> {
         "the request ID was already used for another command; if this is a retry, the first request was decided, so do not send it again"
     )]
     IdReused,
-    /// The encoded command exceeds [`COMMAND_BYTES_MAX`]. With another limit, the error is [`OverLimit`](Self::OverLimit).
-    #[error("the command has {bytes} bytes; the maximum is {COMMAND_BYTES_MAX}")]
+    /// The encoded command exceeds [`command_bytes_max`](CommandOptions::command_bytes_max).
+    #[error("the command has {bytes} bytes; the maximum is {max}")]
     TooLarge {
         /// Its size.
         bytes: usize,
+        /// The limit.
+        max: usize,
     },
     /// The command has returned [`ExecuteError::Failed`] or panicked, or it or its result cannot be encoded or decoded.
     /// No receipt is stored.
@@ -182,14 +184,6 @@ pub enum CommandError<E> {
         /// The limit of the store.
         max: usize,
     },
-    /// The encoded command exceeds a [`command_bytes_max`](CommandOptions::command_bytes_max) other than the default.
-    #[error("the command has {bytes} bytes; the maximum is {max}")]
-    OverLimit {
-        /// Its size.
-        bytes: usize,
-        /// The limit.
-        max: usize,
-    },
     /// The reply or the refusal exceeds the leader's [`reply_bytes_max`](CommandOptions::reply_bytes_max). No receipt is stored.
     #[error(
         "the command changed nothing, because its reply would have {bytes} bytes, and the maximum is {max}; ask for less"
@@ -232,7 +226,7 @@ impl<E: Refusal> CommandError<E> {
     /// | `Refused` | [`Refusal::http_status`] |
     /// | `IdReused`, `AlreadyRun`, `UnreadableRefusal` | 409 |
     /// | `ReceiptExpired` | 412 |
-    /// | `TooLarge`, `OverLimit`, `ReplyTooLarge`, `ChangesTooLarge`, `TooManyChanges` | 413 |
+    /// | `TooLarge`, `ReplyTooLarge`, `ChangesTooLarge`, `TooManyChanges` | 413 |
     /// | `Unprotected` | 428 |
     /// | `Failed`, `UnreadableReply` | 500 |
     /// | `Unavailable`, `Unknown` | 503 |
@@ -245,7 +239,6 @@ impl<E: Refusal> CommandError<E> {
             Self::ReceiptExpired { .. } => 412,
             Self::Unprotected { .. } => 428,
             Self::TooLarge { .. }
-            | Self::OverLimit { .. }
             | Self::ReplyTooLarge { .. }
             | Self::ChangesTooLarge { .. }
             | Self::TooManyChanges { .. } => 413,

@@ -89,7 +89,6 @@ impl Call<'_> {
             Some(
                 Error::Failed { .. }
                 | Error::TooLarge { .. }
-                | Error::OverLimit { .. }
                 | Error::ReplyTooLarge { .. }
                 | Error::ChangesTooLarge { .. }
                 | Error::TooManyChanges { .. },

@@ -207,10 +207,9 @@ where
         let command = encode_value(command).map_err(|error| CommandError::Failed {
             cause: format!("it cannot be encoded: {error}"),
         })?;
-        match (command.len(), self.executor.options.command_bytes_max) {
-            (bytes, max) if bytes <= max => {}
-            (bytes, COMMAND_BYTES_MAX) => return Err(CommandError::TooLarge { bytes }),
-            (bytes, max) => return Err(CommandError::OverLimit { bytes, max }),
+        let (bytes, max) = (command.len(), self.executor.options.command_bytes_max);
+        if bytes > max {
+            return Err(CommandError::TooLarge { bytes, max });
         }
         let may_be_retry = id.as_ref().is_some_and(RequestId::may_be_retry);
         let request = Request {
@@ -252,9 +251,7 @@ where
                     attempts.last_problem =
                         Some("this member has not received the result".to_owned());
                     let (version, epoch) = (Version::new(version), Epoch::new(epoch));
-                    return self
-                        .read(&request, (outcome, refusal), version, epoch)
-                        .await;
+                    return self.read((outcome, refusal), version, epoch).await;
                 }
                 Answer::IdReused => {
                     attempts.last_problem =
@@ -343,18 +340,12 @@ where
         if !is_repeated_by::<C>(&receipt.command, &request.command) {
             return Err(CommandError::IdReused);
         }
-        self.read(request, receipt.decision(), receipt.meta.version, epoch)
+        self.read(receipt.decision(), receipt.meta.version, epoch)
             .await
     }
 
     /// Returns an outcome once this member has its version.
-    async fn read(
-        &self,
-        request: &Request,
-        (outcome, refusal): Decision,
-        version: Version,
-        epoch: Epoch,
-    ) -> Ended<C> {
+    async fn read(&self, (outcome, refusal): Decision, version: Version, epoch: Epoch) -> Ended<C> {
         let store = &self.executor.store;
         if !store.try_view().is_ok_and(|view| view.version() >= version) {
             let reached = store.wait_for(version).await;
@@ -362,18 +353,8 @@ where
         }
         match outcome {
             Outcome::Refused(text) => {
-                // A leader of release 0.2.2 repeats only the text of a receipt, but this member's copy may have the value.
-                let value = refusal.or_else(|| {
-                    let receipt = Receipt::find(&store.partial_view(), request.id.as_ref()?)?;
-                    receipt
-                        .refusal
-                        .clone()
-                        .filter(|_| receipt.meta.version == version)
-                });
-                Err(refused::<C::Schema, _>(
-                    text,
-                    value.as_ref().map(|value| value.as_slice()),
-                ))
+                let value = refusal.as_ref().map(|value| value.as_slice());
+                Err(refused::<C::Schema, _>(text, value))
             }
             Outcome::Reply(bytes) => match decode_result::<C::Schema, _>(&bytes) {
                 Ok(value) => Ok(Committed {

@@ -44,8 +44,7 @@ const RESTART: &str = "Then call `Postgres::compact_now` there, and restart each
 /// If no majority agrees on a table, all members differ, and the error advises no replacement.
 ///
 /// Only members that declare the same `release` are compared, so **change it whenever a table changes.** A member is also left out if it does
-/// not run this task, cannot be reached, or is more than three seconds behind. The next comparison then begins sooner. A member with version
-/// 0.2.12 of this crate is left out, too.
+/// not run this task, cannot be reached, or is more than three seconds behind. The next comparison then begins sooner.
 ///
 /// Equal objects must have equal [digests](store_core::Digest), so a `HashSet` in a nested struct causes false alarms.
 ///
@@ -127,13 +126,12 @@ async fn compare(cluster: &dyn Cluster, own: &Participant, release: &str) -> boo
     for (member, answer) in ask_all(reachable, request, STEP_TIME).await {
         match answer {
             Some(Answer::Begun {
-                version: theirs,
-                opens_stowed: true,
+                version: theirs, ..
             }) => {
                 begun.push(member);
                 version = version.max(theirs);
             }
-            Some(Answer::OtherRelease | Answer::Begun { .. }) => expected -= 1,
+            Some(Answer::OtherRelease) => expected -= 1,
             _ => {}
         }
     }

@@ -12,7 +12,7 @@ pub const SINCE: &str = "statehouse-since";
 pub const MAYBE_RETRY: &str = "statehouse-maybe-retry";
 /// The value of [`SINCE`] with which a client asks for a version. No release runs such a request.
 pub const ASK: &str = "ask";
-/// The code of a malformed request. Release 0.2.13 answers [`ASK`] with it.
+/// The code of a malformed request.
 pub const BAD_REQUEST: &str = "bad-request";
 /// The code of a command's refusal.
 pub const REFUSED: &str = "refused";

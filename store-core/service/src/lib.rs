@@ -93,8 +93,6 @@ mod executor;
 
 mod commands;
 
-mod text_command;
-
 mod grace;
 
 mod comparison;
@@ -131,5 +129,3 @@ pub use refusal::{ExecuteError, Refusal};
 pub use request_id::{InvalidRequestId, RequestId};
 pub use shutdown::Shutdown;
 pub use store_refusal::StoreRefusal;
-#[expect(deprecated, reason = "released programs use them")]
-pub use text_command::{CallError, Command};

@@ -23,7 +23,7 @@ pub(crate) struct Request {
 
 /// The result of a command: its encoded reply, or the text of its refusal.
 ///
-/// The encoded value of a refusal is an optional field beside this one. Release 0.2.2 ignores an unknown field, but not an unknown variant.
+/// The encoded value of a refusal is an optional field beside this one. Receipts are stored in that form, too.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Outcome {
     Reply(#[serde(with = "serde_bytes")] Vec<u8>),
@@ -63,7 +63,7 @@ pub(crate) enum Answer {
         size: u64,
         quota: u64,
     },
-    /// Not applied, because it exceeds a limit. For earlier releases, it travels as `Failed`, followed by the excess.
+    /// Not applied, because it exceeds a limit. It travels as `Failed`, followed by the excess.
     #[serde(skip)]
     TooMuch(Excess),
 }
@@ -91,7 +91,7 @@ impl Excess {
     }
 }
 
-/// Release 0.2.9 rejects a new variant, but ignores bytes after an answer. So `OverQuota` travels as `Unavailable`, followed by this.
+/// A member rejects a variant that it does not know, but ignores bytes after an answer. `OverQuota` travels as `Unavailable`, followed by this.
 #[derive(Serialize, Deserialize)]
 struct QuotaNote {
     size: u64,

@@ -99,25 +99,6 @@ impl<S: Schema> Snapshot<S> {
         Some(S::kinds().iter().map(KindDef::table).zip(sums).collect())
     }
 
-    /// For `store-service`: whether the state or these further transactions have a stowed value. Encodes every object.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn meets_stowed(&self, transactions: &[EventBatch<S>]) -> bool {
-        let mut form = Vec::new();
-        let mut encode = |object: &S::Any| {
-            form.clear();
-            (kind_of::<S>(object).encode)(object, &mut form);
-        };
-        purpose::meets_stowed(|| {
-            for kind in S::kinds() {
-                (kind.scan)(self.tables().0, Share::ALL, &mut |object| encode(&object));
-            }
-            for event in transactions.iter().flatten() {
-                encode(event.object());
-            }
-        })
-    }
-
     fn table_sums(&self) -> impl Iterator<Item = u128> {
         let tables = self.tables_so_far();
         let digests = S::kinds().iter().enumerate();

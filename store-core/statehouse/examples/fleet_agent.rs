@@ -67,7 +67,7 @@ async fn send_heartbeats(client: Client) {
     loop {
         let pause = sleep(HEARTBEAT);
         // After this deadline, the next heartbeat goes to another server.
-        match timeout(HEARTBEAT, client.send_without_id(&Report::Heartbeat)).await {
+        match timeout(HEARTBEAT, client.send_repeatable(&Report::Heartbeat)).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => eprintln!("a heartbeat has failed: {error}"),
             Err(_) => eprintln!("a heartbeat has no answer"),

@@ -112,11 +112,7 @@ fn nothing_is_served_until_the_member_has_a_state() {
     assert_eq!(waited, Err(WaitTimeoutError::Timeout));
     assert_eq!(get(&router, "/api/tables/job").0, 503);
     let page = query_page(store, all(), &Uri::default()).now_or_never();
-    #[expect(deprecated, reason = "released programs use it")]
-    let events = store_inspect::query_events(store, all(), &HeaderMap::new()).now_or_never();
-    for served in [page, events] {
-        assert_eq!(served.unwrap().into_response().status(), 503);
-    }
+    assert_eq!(page.unwrap().into_response().status(), 503);
     assert!(get(&router, "/api/overview").1.contains(r#""tables":[]"#));
     let metrics = get(&router, "/metrics").1;
     assert!(metrics.contains("store_has_state 0") && !metrics.contains("store_objects{"));

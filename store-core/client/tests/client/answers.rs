@@ -164,17 +164,6 @@ async fn the_failure_of_a_gateway_is_retried_whatever_its_body_has() {
 }
 
 #[tokio::test]
-async fn a_server_of_the_previous_release_refuses_the_question_for_a_version() {
-    let body = r#"{"title":"","status":400,"detail":"must be a version","code":"bad-request"}"#;
-    let old = (400, "application/problem+json", body.to_owned());
-    let port = scripted(vec![old, json(r#"{"value":7,"position":"2@1"}"#)]).await;
-    client(port)
-        .send(&RequestId::random(), &Ping)
-        .await
-        .unwrap();
-}
-
-#[tokio::test]
 async fn a_gateway_gets_the_headers_of_each_attempt_and_its_advice_counts() {
     let arrivals = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&arrivals);

@@ -85,13 +85,13 @@ async fn a_command_without_an_id_is_repeated_and_leaves_no_receipt() {
     let proxy = Proxy::new(serve(&store, keeping(9)).await.0, Duration::ZERO);
     let (client, command) = (client(proxy.port()), switch(1, 2, 0));
     proxy.set(Flow::NoAnswers);
-    let (result, ()) = tokio::join!(client.send_without_id(&command), async {
+    let (result, ()) = tokio::join!(client.send_repeatable(&command), async {
         until(|| store.view().len::<Run>() == 1).await;
         proxy.cut();
         proxy.set(Flow::Open);
     });
     assert_eq!(result.unwrap().version.get(), 2);
-    let refused = client.send_without_id(&switch(1, 1, 0)).await;
+    let refused = client.send_repeatable(&switch(1, 1, 0)).await;
     assert_matches!(refused, Err(SendError::Refused(_)));
     let view = store.view();
     assert_eq!((view.version().get(), view.len::<Receipt>()), (2, 0));

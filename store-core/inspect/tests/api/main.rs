@@ -9,7 +9,7 @@ use std::num::NonZeroU128;
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::{Body, BodyDataStream, to_bytes};
+use axum::body::{Body, to_bytes};
 use axum::http::{HeaderMap, Request};
 use axum::response::{IntoResponse as _, Response};
 use futures_util::StreamExt as _;
@@ -407,74 +407,6 @@ async fn a_query_comes_in_pages_of_limited_size() {
     assert!(first["next"].is_string());
     store.close();
     assert_eq!(page(&store, Query::all(), "").await.0, 503);
-}
-
-#[expect(deprecated, reason = "released programs use it")]
-async fn events(store: &Store<Tables>, after: &str) -> Response {
-    let headers =
-        HeaderMap::from_iter([("last-event-id".parse().unwrap(), after.parse().unwrap())]);
-    store_inspect::query_events(store, User::BY_PASSWORD.eq("hidden"), &headers)
-        .await
-        .into_response()
-}
-
-/// Returns the ID and the data of the next event, and checks that it has no other line.
-async fn event(stream: &mut BodyDataStream) -> (String, Value) {
-    let text = String::from_utf8(stream.next().await.unwrap().unwrap().into()).unwrap();
-    let [id, data, "", ""] = text.split(['\n', '\r']).collect::<Vec<_>>()[..] else {
-        panic!("{text:?}");
-    };
-    let data = serde_json::from_str(data.strip_prefix("data: ").unwrap());
-    (id.strip_prefix("id: ").unwrap().to_owned(), data.unwrap())
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_events_of_a_query_resume_and_keep_text_as_text() {
-    let (store, _) = start();
-    assert_eq!(events(&store, "yesterday").await.status(), 400);
-    let response = events(&store, "").await;
-    assert_eq!(response.headers()["content-type"], "text/event-stream");
-    let (id, first) = event(&mut response.into_body().into_data_stream()).await;
-    assert_eq!(first, json!({ "reset": true }));
-
-    let future = events(&store, &format!("99{id}")).await.into_body();
-    assert_eq!(event(&mut future.into_data_stream()).await.1, first);
-
-    let name = "a\r\n\nid: 1@1\ndata: {\"reset\":true}\n\n<b>";
-    store.update(|tx| tx.create(user(name))).unwrap();
-    let reveal = |user: &mut User| user.password.clear();
-    store.update(|tx| tx.modify::<User>(name, reveal)).unwrap();
-    let mut stream = events(&store, &id).await.into_body().into_data_stream();
-    assert_eq!(event(&mut stream).await.1[0]["put"]["name"], name);
-    let position = store.view().position().to_string();
-    assert_eq!(
-        event(&mut stream).await,
-        (position, json!([{ "delete": name }]))
-    );
-    assert_eq!(stream.next().await.unwrap().unwrap(), ":\n\n");
-    store.close();
-    assert!(stream.next().await.is_none());
-}
-
-#[tokio::test]
-async fn a_large_transaction_and_a_slow_client_get_a_reset() {
-    let (store, _) = start();
-    let mut stream = events(&store, "").await.into_body().into_data_stream();
-    event(&mut stream).await;
-    write_large(&store);
-    assert_eq!(event(&mut stream).await.1["reset"], true);
-    for _ in 0..2_000 {
-        store.update(|tx| tx.upsert(user("c"))).unwrap();
-    }
-    let mut buffered = 0;
-    let id = loop {
-        match event(&mut stream).await {
-            (id, data) if data["reset"] == true => break id,
-            _ => buffered += 1,
-        }
-    };
-    assert!(buffered <= 1_024, "{buffered}");
-    assert_eq!(id, store.view().position().to_string());
 }
 
 #[tokio::test(start_paused = true)]

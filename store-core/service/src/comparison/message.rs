@@ -17,8 +17,7 @@ pub(super) enum Request {
     Begin {
         asker: u64,
         release: String,
-        /// Whether the asker hashes the content of a stowed value. Release 0.2.12 hashes its bytes, and ignores this field.
-        #[serde(default)]
+        /// Always true. Without it, release 0.2.14 does not hash a state with stowed values.
         opens_stowed: bool,
     },
     /// Follow the changes of that snapshot up to this version.
@@ -30,8 +29,7 @@ pub(super) enum Answer {
     OtherRelease,
     Begun {
         version: u64,
-        /// Confirms that field of the request.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        /// Always true. Without it, release 0.2.14 leaves this member out.
         opens_stowed: bool,
     },
     Hashed(Hashes),

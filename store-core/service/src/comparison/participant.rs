@@ -77,19 +77,15 @@ pub(super) async fn serve<S: Schema>(store: &Store<S>, own_release: &str, mut re
                 _ = reply.send(Answer::OtherRelease);
             }
             Request::Begin { .. } if !store.view().has_state() => {}
-            Request::Begin {
-                asker,
-                opens_stowed,
-                ..
-            } => {
+            Request::Begin { asker, .. } => {
                 let (state, (choose, chosen)) = (TrackedState::begin(store), oneshot::channel());
                 let version = state.version().get();
                 _ = reply.send(Answer::Begun {
                     version,
-                    opens_stowed,
+                    opens_stowed: true,
                 });
                 begun.insert(asker, choose);
-                sessions.push(session(state, chosen, opens_stowed));
+                sessions.push(session(state, chosen));
             }
             Request::Hash { asker, version } => {
                 if let Some(choose) = begun.remove(&asker) {
@@ -101,18 +97,14 @@ pub(super) async fn serve<S: Schema>(store: &Store<S>, own_release: &str, mut re
 }
 
 /// Holds a state until its version is chosen, and hashes it there.
-///
-/// An asker that does not open stowed values gets no answer for a state that has any, because its own hashes would differ.
 async fn session<S: Schema>(
     state: TrackedState<S>,
     chosen: oneshot::Receiver<(Version, Reply)>,
-    opens_stowed: bool,
 ) -> Option<()> {
     // The asker may have waited for a slower member.
     let (version, reply) = timeout(2 * STEP_TIME, chosen).await.ok()?.ok()?;
     let state = timeout(STEP_TIME, state.reach(version)).await.ok()?.ok()?;
-    let hash = move || (opens_stowed || !state.has_stowed()).then(|| state.table_hashes());
-    let hashes = spawn_blocking(hash).await.ok()??;
+    let hashes = spawn_blocking(move || state.table_hashes()).await.ok()?;
     let hashes = hashes
         .into_iter()
         .map(|(table, hash)| (table.to_owned(), hash));

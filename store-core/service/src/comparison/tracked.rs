@@ -75,10 +75,6 @@ impl<S: Schema> ReachedState<S> {
         )
     }
 
-    pub(super) fn has_stowed(&self) -> bool {
-        self.view.meets_stowed(&self.transactions)
-    }
-
     pub(super) fn table_hashes(&self) -> Vec<(&'static str, u128)> {
         complete(self.view.table_hashes_after(&self.transactions))
     }

@@ -54,7 +54,10 @@ async fn a_bad_command_fails_alone_and_leaves_nothing() {
     let bytes = COMMAND_BYTES_MAX + 12;
     assert_eq!(
         commands.send(&id(1), &large).await,
-        Err(CommandError::TooLarge { bytes })
+        Err(CommandError::TooLarge {
+            bytes,
+            max: COMMAND_BYTES_MAX
+        })
     );
     assert_eq!(
         commands
@@ -121,7 +124,7 @@ async fn the_limits_of_a_command_and_a_reply_are_named_and_can_be_raised() {
     let max = COMMAND_BYTES_MAX + 12;
     assert_eq!(
         commands.send(&id(3), &carry(1)).await,
-        Err(CommandError::OverLimit {
+        Err(CommandError::TooLarge {
             bytes: max + 1,
             max
         })

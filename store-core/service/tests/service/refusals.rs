@@ -1,30 +1,25 @@
-//! Refusals between releases: with the deprecated trait, with the messages of release 0.2.2, and with another type. Also refusals that
-//! come from the store's references.
-
-#![expect(deprecated, reason = "released programs use these items")]
+//! Refusals between releases: with only a text, and with another type. Also refusals that come from the store's references.
 
 use std::assert_matches;
-use std::sync::Arc;
 
-use proposer::{Cluster as _, ClusterFuture, Handler};
 use serde::{Deserialize, Serialize};
-use store_core::{Kind, Meta, Object as _, Read as _, Store, WriteError, WriteTx, schema};
-// With a glob, both traits are in scope, and `apply` must still be unambiguous.
+use store_core::{Meta, Object as _, Read as _, Store, WriteError, WriteTx, schema};
 use store_service::*;
 
 use crate::forwarding::following;
 use crate::support::*;
 
-/// [`Increment`] as a program for release 0.2.2 has it.
+/// [`Increment`] in a release whose refusals are only texts.
 #[derive(Serialize, Deserialize)]
 struct Untyped(Increment);
 
-impl Command for Untyped {
+impl TypedCommand for Untyped {
     type Schema = Tables;
     type Reply = String;
+    type Error = String;
 
-    fn apply(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, Failure> {
-        Ok(self.0.execute(tx)?)
+    fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, ExecuteError<String>> {
+        Ok(self.0.execute(tx).map_err(|error| error.to_string())?)
     }
 }
 
@@ -55,39 +50,6 @@ impl TypedCommand for Later {
     }
 }
 
-/// The answer with the outcome of a command, as release 0.2.2 declares it.
-#[derive(Serialize, Deserialize)]
-enum OldAnswer {
-    Done {
-        outcome: OldOutcome,
-        version: u64,
-        epoch: u64,
-    },
-}
-
-#[derive(Serialize, Deserialize)]
-enum OldOutcome {
-    Refused(String),
-}
-
-/// A leader that gives the same answer to every request.
-struct Scripted(OldAnswer);
-
-impl Handler for Scripted {
-    fn answer(self: Arc<Self>, _: Vec<u8>) -> ClusterFuture<Vec<u8>> {
-        Box::pin(async move { rmp_serde::to_vec_named(&self.0).unwrap() })
-    }
-}
-
-/// Released programs may be generic over the deprecated trait.
-async fn call<C: Command>(store: &Store<C::Schema>, command: C) -> Result<C::Reply, CallError>
-where
-    Receipt: Kind<C::Schema>,
-{
-    let commands = Commands::new(store);
-    Ok(commands.call(&command).await?.value)
-}
-
 fn first_receipt(store: &Store<Tables>) -> Vec<u8> {
     let mut bytes = Vec::new();
     store.view().get::<Receipt>(&0).unwrap().encode(&mut bytes);
@@ -95,36 +57,15 @@ fn first_receipt(store: &Store<Tables>) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn the_deprecated_trait_keeps_its_errors() {
-    let store = store();
-    let conflict = store.update(|tx| Untyped(Increment::Conflict).apply(tx));
-    let large = Increment::Carry("x".repeat(COMMAND_BYTES_MAX));
-    let failed = |text: &str| CallError::Failed(text.to_owned());
-    for (command, expected) in [
-        (
-            Increment::Conflict,
-            CallError::Refused(conflict.unwrap_err().to_string()),
-        ),
-        (Increment::Panic, failed("it panicked: as ordered")),
-        (
-            large,
-            failed("it has 1048588 bytes; the maximum is 1048576"),
-        ),
-    ] {
-        assert_eq!(call(&store, Untyped(command)).await, Err(expected));
-    }
-}
-
-#[tokio::test]
 async fn messages_and_receipts_without_values_keep_their_format() {
     let (store, log) = following(Vec::new());
     let commands = Commands::new(&store);
     commands
-        .call_with_id(&id(1).assume_new(), &Untyped(Increment::Plain))
+        .send(&id(1).assume_new(), &Untyped(Increment::Plain))
         .await
         .unwrap();
     commands
-        .call(&Untyped(Increment::Refuse))
+        .send_without_id(&Untyped(Increment::Refuse))
         .await
         .unwrap_err();
     assert_eq!(
@@ -138,7 +79,7 @@ async fn messages_and_receipts_without_values_keep_their_format() {
 }
 
 #[tokio::test]
-async fn a_value_keeps_its_format_and_release_0_2_2_reads_its_text() {
+async fn a_value_keeps_its_format() {
     let (store, log) = following(Vec::new());
     let commands = Commands::new(&store);
     commands
@@ -151,29 +92,6 @@ async fn a_value_keeps_its_format_and_release_0_2_2_reads_its_text() {
         include_bytes!("../fixtures/refusal-receipt-1")
     );
     assert_eq!(traffic, include_bytes!("../fixtures/refusal-messages-1"));
-
-    let mut rest = traffic.as_slice();
-    rmpv::decode::read_value(&mut rest).expect("the request comes first");
-    let OldAnswer::Done {
-        outcome: OldOutcome::Refused(text),
-        ..
-    } = rmp_serde::from_slice(rest).unwrap();
-    assert_eq!(text, "not 1");
-}
-
-#[tokio::test]
-async fn a_member_finds_the_value_that_a_leader_of_release_0_2_2_leaves_out() {
-    let (store, log) = following(Vec::new());
-    let commands = Commands::new(&store);
-    let first = commands.send(&id(1), &Increment::Refuse).await;
-    assert_eq!(first, Err(CommandError::Refused(Unwanted::Value(1))));
-    let leader: Arc<dyn Handler> = Arc::new(Scripted(OldAnswer::Done {
-        outcome: OldOutcome::Refused("not 1".to_owned()),
-        version: store.view().version().get(),
-        epoch: store.view().epoch().get(),
-    }));
-    log.serve(Arc::downgrade(&leader));
-    assert_eq!(commands.send(&id(1), &Increment::Refuse).await, first);
 }
 
 #[tokio::test]
@@ -182,8 +100,8 @@ async fn a_refusal_of_another_type_is_converted_or_reported_with_its_text() {
     let (old, later) = (Commands::new(&store), Commands::new(&store));
     // The newest one leads.
     let typed = Commands::new(&store);
-    let refused = old.call_with_id(&id(1), &Untyped(Increment::Refuse)).await;
-    assert_eq!(refused, Err(CallError::Refused("not 1".to_owned())));
+    let refused = old.send(&id(1), &Untyped(Increment::Refuse)).await;
+    assert_eq!(refused, Err(CommandError::Refused("not 1".to_owned())));
     let refused = typed.send(&id(1), &Increment::Refuse).await;
     assert_eq!(refused, Err(CommandError::Refused(Unwanted::Value(1))));
     let refused = later.send(&id(1), &Later(Increment::Refuse)).await;

@@ -114,7 +114,7 @@ async fn an_agent_sees_and_finishes_only_its_own_jobs_until_its_token_is_revoked
         )
     })
     .await;
-    let refused = ant.send_without_id(&agent::Report::Heartbeat).await;
+    let refused = ant.send_repeatable(&agent::Report::Heartbeat).await;
     assert!(matches!(
         refused,
         Err(SendError::NotApplied(ClientError::Status {
@@ -161,7 +161,7 @@ async fn the_scheme_has_any_case_and_the_token_is_never_empty() {
     for (header, is_valid) in [("bearer  token", true), ("Bearer ", false)] {
         let headers = move || async move { Ok([("authorization", header.to_owned())]) };
         let client = Client::new([&url]).unwrap().headers(headers);
-        let sent = client.send_without_id(&agent::Report::Heartbeat).await;
+        let sent = client.send_repeatable(&agent::Report::Heartbeat).await;
         assert_eq!(sent.is_ok(), is_valid, "{sent:?}");
     }
 }

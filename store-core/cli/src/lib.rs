@@ -14,8 +14,6 @@
 //! - `proposer/postgres/README.md`
 //! - `store-core/statehouse/guides/operating.md`
 
-#[cfg(feature = "raft")]
-mod member_settings;
 mod service_command;
 mod store_command;
 
@@ -53,9 +51,6 @@ pub use command::DataCommand;
 #[cfg(feature = "postgres")]
 pub use halt_commands::{RescuedCommand, ResumeCommand};
 pub use init_command::InitCommand;
-#[cfg(feature = "raft")]
-#[expect(deprecated, reason = "released programs use it")]
-pub use member_settings::MemberSettings;
 pub use service_command::ServiceCommand;
 pub use settings::{OpenStore, StoreSettings, VariablePrefix};
 pub use store_command::StoreCommand;

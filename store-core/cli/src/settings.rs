@@ -32,7 +32,7 @@ use crate::fields::ON_LOAD;
 use crate::prefix::Prefix;
 
 /// The default name of the admin socket.
-pub(crate) const SOCKET: &str = "admin.sock";
+const SOCKET: &str = "admin.sock";
 
 /// The [flags and variables](crate#the-settings) that choose a log and start a store on it. Mount them with `#[command(flatten)]`.
 ///

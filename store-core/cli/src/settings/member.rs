@@ -1,4 +1,4 @@
-//! Opens a member. `MemberSettings` shares the defaults and the builder.
+//! Opens a member.
 
 use std::path::Path;
 
@@ -11,20 +11,20 @@ use crate::prefix::Prefix;
 use crate::settings::StoreSettings;
 use crate::settings::values::{MEMBER_DIR, expect_plain_dir};
 
-pub(crate) const LISTEN: &str = "0.0.0.0:7100";
-pub(crate) const TLS_DIR: &str = "/tls";
-pub(crate) const TLS_NAME: &str = "member";
+const LISTEN: &str = "0.0.0.0:7100";
+const TLS_DIR: &str = "/tls";
+const TLS_NAME: &str = "member";
 
 /// The flags of a member, with their defaults filled in.
-pub(crate) struct Member<'a> {
-    pub(crate) list: &'a [(MemberId, String)],
-    pub(crate) address: Option<&'a str>,
-    pub(crate) listen: &'a str,
-    pub(crate) dir: &'a Path,
-    pub(crate) tls_dir: &'a Path,
-    pub(crate) tls_name: &'a str,
-    pub(crate) force: Option<&'a str>,
-    pub(crate) prefix: &'a Prefix,
+pub(super) struct Member<'a> {
+    list: &'a [(MemberId, String)],
+    address: Option<&'a str>,
+    listen: &'a str,
+    pub(super) dir: &'a Path,
+    tls_dir: &'a Path,
+    tls_name: &'a str,
+    force: Option<&'a str>,
+    prefix: &'a Prefix,
 }
 
 impl<'a> Member<'a> {
@@ -49,7 +49,7 @@ impl<'a> Member<'a> {
         }
     }
 
-    pub(crate) fn builder<T: Payload>(&self) -> Result<RaftBuilder<T>> {
+    fn builder<T: Payload>(&self) -> Result<RaftBuilder<T>> {
         let no_address = || {
             format!(
                 "this member has no address; set {}",

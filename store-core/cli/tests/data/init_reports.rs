@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, schema};
 
 use crate::admin::run;
-use crate::member_settings::site;
+use crate::members::site;
 use crate::settings::{init, member, refusal, settings};
 use crate::support::{Site, Tables, assert_has, files};
 

@@ -8,7 +8,7 @@ mod fields;
 mod halts;
 mod import;
 mod init_reports;
-mod member_settings;
+mod members;
 mod mistakes;
 mod named_log;
 mod plain_and_stowed;

@@ -8,7 +8,7 @@ use clap::Parser as _;
 use proposer_testing::{PostgresServer, Proxy};
 use store_cli::{AdminCommand, AdminSocket, OpenStore, RestoreCommand};
 
-use crate::member_settings::{FIRST, site};
+use crate::members::{FIRST, site};
 use crate::settings::{init, member, settings, words};
 use crate::support::{Site, Tables, assert_has, fill};
 

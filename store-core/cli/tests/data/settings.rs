@@ -15,7 +15,7 @@ use proposer_testing::in_own_process;
 use store_cli::{InitCommand, OpenStore, ServiceCommand, StoreCommand, StoreSettings};
 use store_core::{Read as _, Store, StoreOptions};
 
-use crate::member_settings::{self, FIRST, free_address, site};
+use crate::members::{self, FIRST, site};
 use crate::support::{Job, Site, Tables, add, assert_has, files, fill};
 
 /// Runs jobs
@@ -57,27 +57,9 @@ pub(crate) fn refusal(settings: &StoreSettings) -> String {
     settings.open::<Tables>().unwrap_err().to_string()
 }
 
-/// Opens a lone member in `data`, with the key of the tests of `MemberSettings`.
+/// Opens a lone member in `data`.
 pub(crate) fn member(site: &Site, flags: &str) -> (StoreSettings, OpenStore<Tables>) {
-    loop {
-        let flags = format!(
-            "{FIRST} --data-dir ./data --tls-dir ./tls --listen-members {} {flags}",
-            free_address()
-        );
-        let options = RaftOptions {
-            payload_bytes_max: 7_777,
-            ..RaftOptions::default()
-        };
-        let settings = settings(site, &flags)
-            .key(Key::from([7; 32]))
-            .raft_options(options);
-        match settings.open() {
-            // Another test has taken the port.
-            Err(error) if matches!(error.downcast_ref(), Some(StartError::Io { source, .. }) if source.kind() == ErrorKind::AddrInUse) =>
-                {}
-            open => return (settings, open.unwrap()),
-        }
-    }
+    members::start(site, &format!("{FIRST} {flags}")).unwrap()
 }
 
 /// The rule covers future flags, too: a flag under the heading of one log is refused with each other log.
@@ -296,12 +278,16 @@ fn a_killed_init_founds_nothing_and_can_be_repeated() {
 }
 
 #[test]
-fn the_directory_of_member_settings_opens_and_can_be_forced() {
+fn the_directory_of_a_member_from_a_builder_opens_and_can_be_forced() {
     let site = site();
-    let (store, admin) = member_settings::start(&site, &format!("{FIRST} --create")).unwrap();
+    let raft = Raft::builder_at("a:1")
+        .members(&[(MemberId::new(7), "a:1".to_owned())])
+        .transport(InProcess::default().member("a:1"))
+        .dir(site.path("data"))
+        .key(&Key::from([7; 32]));
+    let store = Store::new(raft.open_or_create().unwrap()).unwrap();
     fill(&store);
     let cluster = store.cluster().unwrap().stats().cluster_id.unwrap();
-    drop(admin);
     store.close();
     let journal = settings(&site, "--data-dir ./data");
     assert_has(&refusal(&journal), "belongs to a member");

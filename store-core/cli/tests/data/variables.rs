@@ -1,5 +1,4 @@
 //! Settings as people type them. Each case runs the program in a process of its own, which has only the given variables.
-#![expect(deprecated, reason = "`MemberSettings` must keep working")]
 
 use std::{env, fs, process};
 
@@ -7,7 +6,7 @@ use clap::{CommandFactory as _, Parser};
 use proposer::Key;
 use proposer_postgres::Database;
 use proposer_testing::PostgresServer;
-use store_cli::{MemberSettings, StoreCommand, StoreSettings, VariablePrefix as _};
+use store_cli::{StoreCommand, StoreSettings, VariablePrefix as _};
 use store_core::Store;
 
 use crate::settings::settings;
@@ -32,12 +31,6 @@ struct Prefixed {
     command: Option<StoreCommand>,
 }
 
-#[derive(Debug, Parser)]
-struct Member {
-    #[command(flatten)]
-    member: MemberSettings,
-}
-
 /// Acts as the program that the first word names, if this is such a process. Returns a site otherwise.
 fn site_or_program() -> Site {
     let Ok(line) = env::var("WORDS") else {
@@ -46,7 +39,6 @@ fn site_or_program() -> Site {
     let words = line.split('|');
     let (store, command) = match words.clone().next().unwrap() {
         "show" => exit(&format!("{:?}", Plain::parse_from(words))),
-        "show-member" => exit(&format!("{:?}", Member::parse_from(words))),
         "prefixed" => {
             let Prefixed { store, command } = Prefixed::parse_from(words);
             (store, command)
@@ -100,32 +92,24 @@ fn run(site: &Site, words: &str, variables: &[(&str, &str)]) -> String {
 #[test]
 fn each_variable_may_end_in_a_line_break_and_an_empty_flag_overrides_it() {
     let site = site_or_program();
-    for (program, command) in [
-        ("show", Plain::command()),
-        ("show-member", Member::command()),
-    ] {
-        let unset = run(&site, program, &[]);
-        for arg in command.get_arguments() {
-            let (flag, name) = (arg.get_long().unwrap(), arg.get_env().unwrap());
-            let value = if flag == "members" { "1=a:1" } else { "1" };
-            let show =
-                |words: &str, value: &str| run(&site, words, &[(name.to_str().unwrap(), value)]);
-            let set = show(program, value);
-            assert_ne!(set, unset);
-            // Only the database can tell which schema is meant.
-            for end in ["\n", "\r\n"].iter().filter(|_| flag != "database-schema") {
-                assert_eq!(show(program, &format!("{value}{end}")), set);
-            }
-            if program == "show" {
-                assert_eq!(show(program, "\n"), unset);
-                assert_eq!(show(&format!("show|--{flag}="), value), unset);
-            }
+    let unset = run(&site, "show", &[]);
+    for arg in Plain::command().get_arguments() {
+        let (flag, name) = (arg.get_long().unwrap(), arg.get_env().unwrap());
+        let value = if flag == "members" { "1=a:1" } else { "1" };
+        let show = |words: &str, value: &str| run(&site, words, &[(name.to_str().unwrap(), value)]);
+        let set = show("show", value);
+        assert_ne!(set, unset);
+        // The schema keeps its line break until the start has looked for a log under that name.
+        for end in ["\n", "\r\n"].iter().filter(|_| flag != "database-schema") {
+            assert_eq!(show("show", &format!("{value}{end}")), set);
         }
-        assert_has(
-            &run(&site, program, &[("QUOTA_MIB", "32Mi")]),
-            "without a unit",
-        );
+        assert_eq!(show("show", "\n"), unset);
+        assert_eq!(show(&format!("show|--{flag}="), value), unset);
     }
+    assert_has(
+        &run(&site, "show", &[("QUOTA_MIB", "32Mi")]),
+        "without a unit",
+    );
     let variables = [("DATA_DIR", "data"), ("DATABASE_URL", "mysql://shop")];
     assert_has(&run(&site, "jobs|init", &variables), "an empty flag");
     assert_has(
@@ -300,7 +284,7 @@ fn with_a_prefix_the_settings_read_and_name_only_such_variables() {
 #[test]
 #[should_panic(expected = "belongs before the struct that flattens")]
 fn a_prefix_without_the_settings_is_refused() {
-    _ = Member::command().variable_prefix("JOBS_");
+    _ = clap::Command::new("jobs").variable_prefix("JOBS_");
 }
 
 /// `check -` failed for an encrypted service, and `import` wrote plain text.

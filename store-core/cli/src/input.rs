@@ -91,8 +91,7 @@ fn read_key(path: &Path) -> Result<[u8; 32]> {
     if let Ok(text) = str::from_utf8(&bytes).map(digits)
         && text.len() == 64
     {
-        let byte = |at: usize| u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok();
-        bytes = (0..32).map_while(byte).collect();
+        bytes = hex::decode(text).unwrap_or_default();
     }
     let key = <[u8; 32]>::try_from(bytes).map_err(|_| {
         format!(

@@ -83,7 +83,11 @@ impl<S: Schema> Source<S> {
             if let Some((began, check)) = self.due {
                 self.position = self.follow.progress().or(self.position);
                 let reached = self.position.map(|position| position.version);
-                if !matches!(check, Check::Latest(version) if reached < Some(version)) {
+                let has_caught_up = match check {
+                    Check::Latest(version) => reached >= Some(version),
+                    Check::Skipped => true,
+                };
+                if has_caught_up {
                     self.due = None;
                     return Some(Item::Heartbeat(began));
                 }
@@ -106,12 +110,12 @@ impl<S: Schema> Source<S> {
 /// or `None` for a reset.
 ///
 /// The response reads the watch only as fast as the client does. A client that falls behind the watch's buffer gets a reset.
-pub(crate) fn body<S: Schema, F: Future<Output = Option<Check>> + Send>(
+pub(crate) fn body<S: Schema>(
     follow: Follow<S>,
-    check: impl Fn() -> F + Send + 'static,
-    keepalive: &'static str,
     message: impl Fn(Position, Option<&EventBatch<S>>) -> String + Send + 'static,
 ) -> Body {
+    // The lines show the member's own state, also without a quorum.
+    let check = || async { Some(Check::Skipped) };
     Body::from_stream(stream::unfold(
         (
             Source::new(follow.skipping_ahead(), HEARTBEAT, check),
@@ -123,7 +127,7 @@ pub(crate) fn body<S: Schema, F: Future<Output = Option<Check>> + Send>(
                     message(batch.position(), Some(&batch))
                 }
                 Item::Followed(other) => message(other.position(), None),
-                Item::Heartbeat(_) => keepalive.to_owned(),
+                Item::Heartbeat(_) => "\n".to_owned(),
             };
             Some((Ok::<_, !>(text), (source, message)))
         },

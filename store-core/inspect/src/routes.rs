@@ -23,7 +23,7 @@ use store_service::ReconcilerStatus;
 use tokio::sync::Semaphore;
 
 use crate::bearer::bearer_token;
-use crate::changes::{Check, Stop};
+use crate::changes::Stop;
 use crate::error::HttpError;
 use crate::metrics::{Metrics, unix_seconds};
 use crate::table::{AnyTable, Selection};
@@ -196,9 +196,7 @@ async fn follow<S: Schema>(
         )
     })?;
     let follow = api.store.follow(table.watch()).after(query.after);
-    // This API shows the member's own state, also without a quorum.
-    let check = || async { Some(Check::Skipped) };
-    let body = changes::body(follow, check, "\n", move |position, batch| {
+    let body = changes::body(follow, move |position, batch| {
         // The response holds the permit as long as the client reads.
         let _permit = &permit;
         format!("{}\n", line(&*table, position, batch))

@@ -7,7 +7,7 @@ use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Response, Result};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use statehouse::inspect::{Feed, HttpError, query_page, serve_command};
+use statehouse::inspect::{Feed, HttpError, serve_command};
 use statehouse::prelude::*;
 use statehouse::service::expire;
 
@@ -88,7 +88,9 @@ async fn list(
     Path(tenant): Path<String>,
     uri: Uri,
 ) -> Result<Response> {
-    let page = query_page(&store, Job::BY_TENANT.eq(&tenant), &uri).await?;
+    let page = Feed::new(&store)
+        .page(Job::BY_TENANT.eq(&tenant), &uri)
+        .await?;
     // After the page, this member's state is up to date.
     let view = store.view();
     view.get::<Tenant>(&tenant).ok_or(StatusCode::NOT_FOUND)?;

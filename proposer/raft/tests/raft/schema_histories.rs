@@ -284,19 +284,14 @@ fn replay(world: &World, recorded: &[u8]) {
 #[test]
 fn the_messages_of_a_comparison_keep_their_format() {
     let world = World::new(2);
-    replay(&world, include_bytes!("../fixtures/comparison-1"));
+    let other_format = b"\x02\x81\xa5Begin\x83\xa5asker\x09\xa7release\xa12\xacopens_stowed\xc3";
+    let other_release = b"\x01\x81\xa5Begin\x83\xa5asker\x09\xa7release\xa11\xacopens_stowed\xc3";
+    let refusals = [
+        &other_format[..],
+        b"",
+        other_release,
+        b"\x01\xacOtherRelease",
+    ];
+    replay(&world, &refusals.join(&b'\n'));
     replay(&world, include_bytes!("../fixtures/comparison-1-stowed"));
-}
-
-/// That release hashes the bytes of a stowed value, so it would report each upgraded member.
-#[test]
-fn release_0_2_12_gets_no_hashes_of_a_state_with_a_stowed_value() {
-    let world = World::new(3);
-    world.commit(0, 0, Some(7));
-    world.order_all(Order::CatchUp);
-    let begin = b"\x01\x81\xa5Begin\x82\xa5asker\x09\xa7release\xa13";
-    let answer = b"\x01\x81\xa5Begun\x81\xa7version\x01";
-    let hash = b"\x01\x81\xa4Hash\x82\xa5asker\x09\xa7version\x01";
-    replay(&world, &[&begin[..], answer, hash, b""].join(&b'\n'));
-    await_report(&world, &[Some(""); 3]);
 }

@@ -5,7 +5,6 @@ use std::num::NonZeroUsize;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use clap::builder::{ArgPredicate, OsStringValueParser, TypedValueParser as _};
 use clap::{Parser, Subcommand};
 use proposer::backup::{save_as, save_in};
 use proposer::{Epoch, Version};
@@ -15,8 +14,6 @@ use crate::admin::former_backup;
 use crate::admin::message::{self, Answer, NEW_MEMBER_WAIT_SECONDS, Request};
 use crate::terminal::{exit_with, printable};
 use crate::{Result, global_flags, input};
-
-const NO_POSITION: &str = "the service runs an earlier release, which does not tell the epoch of a backup; restart it, or write the backup to `-`";
 
 /// The IDs of the flags `--keep` and `--dir`. They must differ from those of the program's global flags.
 const KEEP: &str = "backups_to_keep";
@@ -45,13 +42,10 @@ pub enum AdminCommand {
     #[command(defer(|backup| global_flags::avoid(backup, &[(DIR, "dir"), (KEEP, "keep")])))]
     Backup {
         /// The file to write, or `-` for standard output. It appears once it is complete. With `--keep`, a directory
-        // It is empty if `--dir=DIR` names the directory.
-        #[arg(required = false, required_unless_present = DIR, default_value_if(DIR, ArgPredicate::IsPresent, ""))]
-        #[arg(value_parser = OsStringValueParser::new().map(PathBuf::from))]
-        file: PathBuf,
-        /// Save to a directory, as in `backup --dir DIR --keep 24` or `backup --dir=DIR --keep=24`
-        #[doc(hidden)]
-        #[arg(id = DIR, long = "dir", value_name = "DIR", num_args = 0..=1, require_equals = true, requires = KEEP)]
+        #[arg(required_unless_present = DIR, conflicts_with = DIR)]
+        file: Option<PathBuf>,
+        /// Save to a directory, as in `backup --dir DIR --keep 24`
+        #[arg(id = DIR, long = "dir", value_name = "DIR", requires = KEEP)]
         dir: Option<PathBuf>,
         /// Add the backup to a directory, named by its epoch and time, and keep this many backups of that epoch. Other epochs stay
         #[arg(id = KEEP, long = "keep", value_name = "COUNT")]
@@ -114,7 +108,7 @@ impl AdminCommand {
     /// Runs the command on the service that [listens](crate::AdminSocket) at `socket`, and ends the process: with status 0, or with a
     /// message and status 1.
     pub fn run_and_exit(&self, socket: impl AsRef<Path>) -> ! {
-        if matches!(self, Self::Backup { file, .. } if input::is_stdin(file))
+        if matches!(self, Self::Backup { file: Some(file), .. } if input::is_stdin(file))
             && io::stdout().is_terminal()
         {
             exit_with(Err(input::TERMINAL_OUTPUT.into()));
@@ -129,7 +123,7 @@ impl AdminCommand {
     /// # Errors
     /// If no service listens at `socket`, or the command fails. The text says what to do.
     pub fn run(&self, socket: impl AsRef<Path>, mut out: impl Write) -> Result {
-        let target = self.backup_target()?;
+        let target = self.backup_target();
         let mut from = self.send(socket.as_ref())?;
         let text = match target {
             Some((file, Some(_))) if input::is_stdin(file) => {
@@ -170,18 +164,14 @@ impl AdminCommand {
     }
 
     /// Returns where a backup goes, and how many to keep there. Returns `None` for the other commands.
-    fn backup_target(&self) -> Result<Option<(&Path, Option<NonZeroUsize>)>> {
+    fn backup_target(&self) -> Option<(&Path, Option<NonZeroUsize>)> {
         let Self::Backup {
             file, dir, keep, ..
         } = self
         else {
-            return Ok(None);
+            return None;
         };
-        match (file.as_os_str().is_empty(), dir) {
-            (false, None) => Ok(Some((file, *keep))),
-            (true, Some(dir)) => Ok(Some((dir, *keep))),
-            _ => Err("name one file or directory for the backup".into()),
-        }
+        Some((file.as_deref().or(dir.as_deref())?, *keep))
     }
 
     fn send(&self, socket: &Path) -> Result<BufReader<UnixStream>> {
@@ -216,7 +206,8 @@ impl AdminCommand {
         file: &mut dyn Write,
     ) -> io::Result<(Epoch, Version, String)> {
         let Received { position, text } = self.receive(from, file)?;
-        let (epoch, version) = position.ok_or_else(|| io::Error::other(NO_POSITION))?;
+        let (epoch, version) =
+            position.ok_or_else(|| io::Error::other("the service has sent no position"))?;
         Ok((epoch, version, text))
     }
 

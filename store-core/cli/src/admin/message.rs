@@ -21,14 +21,14 @@ pub(super) enum Request {
     Status,
     Backup {
         allow_stale: bool,
-        /// Asks for an [`Answer::Position`]. Release 0.2.11 ignores this field.
+        /// Asks for an [`Answer::Position`].
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         with_position: bool,
     },
     Add {
         id: u64,
         address: String,
-        /// How long to wait for the new member to answer. It also asks for [`Answer::Waiting`]. Release 0.2.12 ignores this field.
+        /// How long to wait for the new member to answer. It also asks for [`Answer::Waiting`].
         #[serde(default, skip_serializing_if = "Option::is_none")]
         wait_seconds: Option<u64>,
     },

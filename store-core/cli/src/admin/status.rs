@@ -18,15 +18,13 @@ const NO_STATE: &str = "this member has no state yet. If it had data, check that
 pub(crate) struct Status {
     has_state: bool,
     version: u64,
-    /// Release 0.2.11 sends none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    epoch: Option<String>,
+    epoch: String,
     state_bytes: Option<u64>,
     quota: Option<u64>,
     problems: Vec<String>,
     log: Option<Log>,
     cluster: Option<Cluster>,
-    /// Release 0.2.13 sends none, and nor does a program that opens its log by itself.
+    /// A program that opens its log by itself sends none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) place: Option<Place>,
 }
@@ -44,7 +42,7 @@ struct Cluster {
     term: u64,
     certificate_expiry: Option<u64>,
     members: Vec<Member>,
-    /// Whether the members are instances that share one log. Release 0.2.12 ignores this field.
+    /// Whether the members are instances that share one log.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_instances: bool,
 }
@@ -131,7 +129,7 @@ impl Status {
         Self {
             has_state: view.has_state(),
             version: view.version().get(),
-            epoch: Some(view.epoch().to_string()),
+            epoch: view.epoch().to_string(),
             state_bytes: stats.state_bytes,
             quota: stats.quota,
             problems: problems
@@ -216,9 +214,7 @@ impl fmt::Display for Status {
             }
         }
         line("version", self.version.to_string())?;
-        if let Some(epoch) = &self.epoch {
-            line("epoch", epoch.clone())?;
-        }
+        line("epoch", self.epoch.clone())?;
         if let Some(bytes) = self.state_bytes {
             let quota = self.quota.map_or("no quota".to_owned(), |quota| {
                 format!("quota {quota} bytes")

@@ -23,22 +23,22 @@ const MEMBERS: &str = "A log on several members";
 pub(super) struct Flags {
     /// The directory of the journal, or of this member. For a member, the default is /data
     #[arg(long, env = variable("DATA_DIR"), value_name = "DIR", global = true, help_heading = STORE)]
-    #[arg(value_parser = path(""))]
+    #[arg(value_parser = path())]
     pub(super) data_dir: Option<PathBuf>,
     /// The quota for the encoded state, in MiB
     #[arg(long, env = variable("QUOTA_MIB"), value_name = "MIB", global = true, help_heading = STORE)]
-    #[arg(default_value_t = QUOTA_MIB, value_parser = |text: &str| mebibytes(text, 1, QUOTA_MIB))]
+    #[arg(default_value_t = QUOTA_MIB, value_parser = |text: &str| mebibytes(text, QUOTA_MIB))]
     pub(super) quota_mib: u32,
     /// The socket for the subcommands. Default: admin.sock in the data directory, or with PostgreSQL in the current one
     #[arg(long, env = variable("ADMIN_SOCKET"), value_name = "PATH", global = true, help_heading = STORE)]
-    #[arg(value_parser = path(""))]
+    #[arg(value_parser = path())]
     pub(super) admin_socket: Option<PathBuf>,
 
     /// The database, as `postgres://USER@HOST:PORT/DATABASE`
     #[arg(long, env = variable("DATABASE_URL"), value_name = "URL", global = true, help_heading = POSTGRES, hide_env_values = true)]
     pub(super) database_url: Option<Secret>,
     /// The schema that has the log of this service
-    // It keeps a final line break, because only the database knows whether a log has that name.
+    // It keeps a final line break, so that the start can refuse a log that has one in its name.
     #[arg(long, env = variable("DATABASE_SCHEMA"), value_name = "NAME", global = true, help_heading = POSTGRES)]
     pub(super) database_schema: Option<String>,
     /// The password. Only the variable may have one, because other users can see a flag
@@ -47,30 +47,30 @@ pub(super) struct Flags {
     pub(super) database_password: Option<Secret>,
     /// A file with the password. Each login reads it again
     #[arg(long, env = variable("DATABASE_PASSWORD_FILE"), value_name = "FILE", global = true, help_heading = POSTGRES)]
-    #[arg(value_parser = path(""))]
+    #[arg(value_parser = path())]
     pub(super) database_password_file: Option<PathBuf>,
     /// Write this many seconds of writes again if a failover has lost them. With 0, each loss halts the log. Default: 60
-    #[arg(long, env = variable("DATABASE_REPAIR_SECONDS"), value_parser = text(""), value_name = "SECONDS", help_heading = POSTGRES)]
+    #[arg(long, env = variable("DATABASE_REPAIR_SECONDS"), value_parser = text(), value_name = "SECONDS", help_heading = POSTGRES)]
     pub(super) database_repair_seconds: Option<String>,
 
     /// The members, separated by commas. Each is ID=HOST:PORT
     #[arg(long, env = variable("MEMBERS"), value_delimiter = ',', value_parser = member, global = true, help_heading = MEMBERS)]
     pub(super) members: Vec<(MemberId, String)>,
     /// The HOST:PORT of this member in that list
-    #[arg(long, env = variable("ADDRESS"), value_parser = text(""), help_heading = MEMBERS)]
+    #[arg(long, env = variable("ADDRESS"), value_parser = text(), help_heading = MEMBERS)]
     pub(super) address: Option<String>,
     /// Where to listen for the other members. Default: 0.0.0.0:7100
-    #[arg(long, env = variable("LISTEN_MEMBERS"), value_parser = text(""), value_name = "ADDRESS", help_heading = MEMBERS)]
+    #[arg(long, env = variable("LISTEN_MEMBERS"), value_parser = text(), value_name = "ADDRESS", help_heading = MEMBERS)]
     pub(super) listen_members: Option<String>,
     /// The directory with `tls.crt`, `tls.key` and `ca.crt`. Default: /tls
     #[arg(long, env = variable("TLS_DIR"), value_name = "DIR", help_heading = MEMBERS)]
-    #[arg(value_parser = path(""))]
+    #[arg(value_parser = path())]
     pub(super) tls_dir: Option<PathBuf>,
     /// A DNS name that only the certificates of the members contain. Default: member
-    #[arg(long, env = variable("TLS_NAME"), value_parser = text(""), value_name = "NAME", help_heading = MEMBERS)]
+    #[arg(long, env = variable("TLS_NAME"), value_parser = text(), value_name = "NAME", help_heading = MEMBERS)]
     pub(super) tls_name: Option<String>,
     /// After a majority is lost for good, end the cluster CLUSTER, and continue with the member ID alone
-    #[arg(long, env = variable("FORCE"), value_parser = text(""), value_name = "ID@CLUSTER", help_heading = MEMBERS)]
+    #[arg(long, env = variable("FORCE"), value_parser = text(), value_name = "ID@CLUSTER", help_heading = MEMBERS)]
     pub(super) force: Option<String>,
 }
 

@@ -83,18 +83,12 @@ pub(super) fn is_named(
         return Ok(false);
     };
     let schema = settings.flags.database_schema.as_deref();
-    if schema.is_some_and(|it| it != name && line(it) != name) {
+    if schema.is_some_and(|it| line(it) != name) {
         return Ok(false);
     }
     let Some(url) = &settings.flags.database_url else {
         return Ok(true);
     };
-    // During an outage, nobody can tell whether a log has the name with the line break.
-    if schema.is_some_and(|it| it != name)
-        && self::schema(settings, &url.0).is_ok_and(|it| it != name)
-    {
-        return Ok(false);
-    }
     let (named, named_servers) = probe::location(&Database::new(&url.0, name)?);
     if named == *own && have_common_server(&named_servers, servers) {
         return Ok(true);
@@ -119,7 +113,7 @@ fn place(database: &Database, schema: &str) -> Place {
     }
 }
 
-/// Keeps a final line break only if a log has that name, because an earlier release may have created it.
+/// Refuses a line break that is part of the name of a log, because earlier releases have created such logs.
 fn schema<'a>(settings: &'a StoreSettings, url: &str) -> Result<&'a str> {
     let Some(given) = settings.flags.database_schema.as_deref() else {
         let setting = settings.prefix.either("database-schema");
@@ -129,7 +123,11 @@ fn schema<'a>(settings: &'a StoreSettings, url: &str) -> Result<&'a str> {
         && let Ok(literal) = database(settings, url, given)
         && probe::has_tables(&literal)?
     {
-        return Ok(given);
+        return Err(format!(
+            "a final line break is ignored, but the schema {given:?} has a log. To open it, stop its instances, and rename it to {:?} with \
+             `ALTER SCHEMA`",
+            line(given)
+        ).into());
     }
     Ok(line(given))
 }

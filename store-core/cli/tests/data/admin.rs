@@ -231,7 +231,7 @@ fn answers(socket: &Path, request: &Value) -> impl Iterator<Item = Value> + use<
     lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap())
 }
 
-/// The command of release 0.2.12 asks for no wait, and knows no answer but the last.
+/// A request without a wait gets only the last answer.
 #[test]
 #[ignore = "waits for timeouts: cargo xtask ci ignored"]
 fn a_failed_addition_says_that_its_member_stays_listed() {

@@ -48,10 +48,14 @@ fn a_schedule_keeps_the_backups_of_another_epoch() {
     assert_eq!(kept, [(good, 2), (good, 3), (empty, 3)]);
 
     assert_fails(run(&socket, "backup - --keep 1"), "needs a directory");
-    for unclear in ["backup --dir --keep 1", "backup x --dir=y --keep 1"] {
-        assert_fails(run(&socket, unclear), "name one file or directory");
-    }
-    for wrong in ["--dir x", "--dir=x", "x --keep 0", "--keep 1"] {
+    for wrong in [
+        "--dir x",
+        "--dir=x",
+        "x --keep 0",
+        "--keep 1",
+        "--dir --keep 1",
+        "x --dir=y --keep 1",
+    ] {
         let words = ["jobs", "backup"].into_iter().chain(wrong.split(' '));
         AdminCommand::try_parse_from(words).unwrap_err();
     }
@@ -93,7 +97,6 @@ fn no_order_of_backups_loses_the_latest_state_of_an_epoch() {
     });
 }
 
-/// The operating guide of release 0.2.11 has such a flag.
 #[test]
 fn a_global_flag_of_the_program_keeps_its_meaning() {
     #[derive(Parser)]
@@ -114,7 +117,7 @@ fn a_global_flag_of_the_program_keeps_its_meaning() {
         };
         assert_eq!(
             (&*dir, file, keep),
-            ("own", "to".into(), NonZeroUsize::new(kept))
+            ("own", Some("to".into()), NonZeroUsize::new(kept))
         );
     }
 }
@@ -142,29 +145,13 @@ fn a_global_keep_of_the_program_keeps_its_meaning() {
         };
         assert_eq!(
             (args.keep, file, keep),
-            (own, "to".into(), NonZeroUsize::new(kept))
+            (own, Some("to".into()), NonZeroUsize::new(kept))
         );
     }
 }
 
 #[test]
-fn the_switch_dir_may_stand_anywhere() {
-    for line in [
-        "--dir to --keep 3",
-        "to --dir --keep 3",
-        "--dir --keep=3 to",
-    ] {
-        let command =
-            AdminCommand::parse_from(["jobs", "backup"].into_iter().chain(line.split(' ')));
-        let AdminCommand::Backup { file, keep, .. } = command else {
-            panic!("{line}");
-        };
-        assert_eq!((file, keep), ("to".into(), NonZeroUsize::new(3)));
-    }
-}
-
-#[test]
-fn a_service_of_the_previous_release_gets_no_backup_of_an_unknown_epoch() {
+fn a_backup_of_an_unknown_epoch_is_not_kept() {
     let site = Site::new();
     let (socket, dir) = (site.path("admin.sock"), site.path("backups"));
     let listener = UnixListener::bind(&socket).unwrap();
@@ -175,7 +162,7 @@ fn a_service_of_the_previous_release_gets_no_backup_of_an_unknown_epoch() {
             stream.write_all(answers).map(|()| stream)
         });
         let line = format!("backup --dir {} --keep 1", dir.display());
-        assert_fails(run(&socket, &line), "runs an earlier release");
+        assert_fails(run(&socket, &line), "has sent no position");
         drop(service);
     });
     assert_eq!(names(&dir), [""; 0]);

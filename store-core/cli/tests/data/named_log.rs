@@ -194,7 +194,6 @@ fn an_instance_is_reached_through_each_host_of_its_database_and_no_other() {
     assert_has(&rescue(&proxied).unwrap_err(), "checking that has failed");
 }
 
-/// A service of release 0.2.13 answers in the same way.
 #[test]
 fn a_service_that_does_not_tell_its_log_is_reached() {
     let site = Site::new();

@@ -140,7 +140,7 @@ fn no_directory_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
     }
     assert_eq!(fs::read_dir(site.path("")).unwrap().count(), 0);
     assert_has(&run(&site, "jobs|init", &[("DATA_DIR", "new\n")]), "/new\"");
-    for name in ["\"data\"", "data ", "new\n"] {
+    for name in ["\"data\"", "data "] {
         let store = site.journal();
         fill(&store);
         store.close();
@@ -148,6 +148,14 @@ fn no_directory_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
         assert_has(
             &run(&site, "jobs", &[("DATA_DIR", name)]),
             "opened version 3",
+        );
+    }
+    // Neither the empty store in `new` nor a new member may stand in for these data.
+    fs::rename(site.path("data "), site.path("new\n")).unwrap();
+    for words in ["jobs", "jobs|init", "jobs|--members=1=a:1|--address=a:1"] {
+        assert_has(
+            &run(&site, words, &[("DATA_DIR", "new\n")]),
+            "rename it to \"new\"",
         );
     }
 }
@@ -173,26 +181,30 @@ fn no_schema_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
     for name in ["\"jobs\"", "jobs "] {
         assert_has(&run("jobs|init", name), "nothing was created");
     }
-    for name in ["\"jobs\"", "jobs ", "old\n"] {
+    let create = |name| {
         let database = Database::new(&url, name).unwrap();
         let database = database.password(|| Ok("sesame".to_owned()));
         fill(&Store::new(database.create()).unwrap());
+    };
+    for name in ["\"jobs\"", "jobs "] {
+        create(name);
         assert_has(&run("jobs", name), "opened version 3");
         assert_has(&run("jobs|init", name), "exist already");
     }
 
-    // Both logs exist, so the line break tells them apart.
-    run("jobs|init", "old");
+    create("old\n");
+    for words in ["jobs", "jobs|init"] {
+        assert_has(&run(words, "old\n"), "rename it to \"old\"");
+    }
+    server.sql("alter schema \"old\n\" rename to old");
+    assert_has(&run("jobs", "old\n"), "opened version 3");
+
     fs::write(site.path("password"), "sesame").unwrap();
     let flags = format!(
-        "--database-url {url} --database-password-file ./password --admin-socket ./admin.sock"
+        "--database-url {url} --database-password-file ./password --admin-socket ./admin.sock --database-schema new"
     );
-    let open =
-        |name| settings(&site, &format!("{flags} --database-schema {name}")).open::<Tables>();
-    for (name, expected) in [("old", "nothing was done"), ("new", "schema \"new\"")] {
-        let _open = open(name).unwrap();
-        assert_has(&run("jobs|status", &format!("{name}\n")), expected);
-    }
+    let _open = settings(&site, &flags).open::<Tables>().unwrap();
+    assert_has(&run("jobs|status", "new\n"), "schema \"new\"");
 }
 
 #[test]

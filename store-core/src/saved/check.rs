@@ -9,7 +9,6 @@ use proposer::{Epoch, Key, RestoreError, Version, backup};
 use crate::saved::digest::Digest;
 use crate::saved::load;
 use crate::saved::loaded::Keep;
-use crate::saved::progress::Tell;
 use crate::schema::codec::Record;
 use crate::schema::tables::Tables;
 use crate::schema::{Schema, read_back};
@@ -81,8 +80,7 @@ pub fn check_backup<S: Schema>(
     mut from: impl Read,
     key: Option<&Key>,
 ) -> Result<BackupReport, RestoreError> {
-    let (state, is_encrypted) =
-        read_backup::<S>(&mut from, key, &|object, _| Some(object), &mut |_| {})?;
+    let (state, is_encrypted) = read_backup::<S>(&mut from, key, &|object, _| Some(object))?;
     Ok(BackupReport::of(
         &Snapshot::new(Arc::new(state)),
         is_encrypted,
@@ -98,11 +96,10 @@ pub(crate) fn read_backup<S: Schema>(
     from: &mut dyn Read,
     key: Option<&Key>,
     keep: Filter<'_, S>,
-    tell: Tell<'_>,
 ) -> Result<(Root<S>, bool), RestoreError> {
     backup::read(from, key, |saved| {
         let keep: Keep<'_, S> = &|object, record| Ok(keep(as_logged::<S>(&object)?, record));
-        let (position, tables) = load::<S>(saved, tell, keep, Tables::filled)?;
+        let (position, tables) = load::<S>(saved, keep, Tables::filled)?;
         Ok(Root { position, tables })
     })
 }

@@ -64,7 +64,7 @@ pub(crate) fn save<S: Schema>(
     let mut progress = Progress {
         objects: 0,
         bytes: saved_header::SIZE as u64,
-        objects_total: Some(snapshot.objects()),
+        objects_total: snapshot.objects(),
     };
     let mut report = |objects: u64, bytes: usize| {
         progress.objects = progress.objects.max(objects);
@@ -200,48 +200,31 @@ type Fill<S> = fn(&[Vec<<S as Schema>::Any>], Version) -> Result<Tables<S>, Stri
 /// If it is damaged, or this program cannot read it.
 pub(crate) fn load<S: Schema>(
     from: &mut dyn Read,
-    tell: Tell<'_>,
     keep: Keep<'_, S>,
     fill: Fill<S>,
 ) -> Result<(LogPosition, Tables<S>), RestoreError> {
     let mut from = CountingReader { from, offset: 0 };
     let position = read_header(&mut from)?;
     let mut loaded = Loaded::<S>::new();
-    let mut objects = 0;
-    let mut report = |records: u64, bytes| {
-        objects = records.max(objects);
-        tell(Progress {
-            objects,
-            bytes,
-            objects_total: None,
-        });
-    };
     read_section(
         &mut from,
-        &mut report,
         &|frame| decode_frame::<S>(frame, keep),
         &mut |records| Ok(loaded.add_frame(records)),
     )?;
     if loaded.awaits_repetitions() {
         let start = from.offset;
         // Each record depends on one of the first section, so this thread decodes them.
-        read_section(
-            &mut from,
-            &mut report,
-            &|frame| Ok(frame.to_vec()),
-            &mut |frame: Vec<u8>| loaded.read_repeated(&frame, keep),
-        )?;
+        read_section(&mut from, &|frame| Ok(frame.to_vec()), &mut |frame: Vec<
+            u8,
+        >| {
+            loaded.read_repeated(&frame, keep)
+        })?;
         if loaded.awaits_repetitions() {
             return Err(damaged(start, "its second section lacks objects"));
         }
     }
     let mut tables = fill(&loaded.kinds, position.version).map_err(RestoreError::Object)?;
     tables.originals = loaded.originals;
-    tell(Progress {
-        objects,
-        bytes: from.offset,
-        objects_total: Some(objects),
-    });
     Ok((position, tables))
 }
 
@@ -277,13 +260,11 @@ pub(crate) fn verify(from: &mut dyn Read) -> Result<(), RestoreError> {
 /// records in each. `report` gets the number of records so far, and the offset.
 fn read_section<T: Send + 'static>(
     from: &mut CountingReader<'_>,
-    report: &mut dyn FnMut(u64, u64),
     decode: &(dyn Fn(&[u8]) -> Result<T, DecodeError> + Sync),
     add: &mut dyn FnMut(T) -> Result<u64, DecodeError>,
 ) -> Result<(), RestoreError> {
     read_erased_section(
         from,
-        report,
         &|frame| Ok(Box::new(decode(frame)?)),
         &mut |decoded| add(*decoded.downcast().expect("the result of `decode`")),
     )
@@ -295,19 +276,17 @@ type AnyFrame = Box<dyn Any + Send>;
 /// Does the work of [`read_section`]. The code for threads is large, so this function has no type parameter.
 fn read_erased_section(
     from: &mut CountingReader<'_>,
-    report: &mut dyn FnMut(u64, u64),
     decode: &(dyn Fn(&[u8]) -> Result<AnyFrame, DecodeError> + Sync),
     add: &mut dyn FnMut(AnyFrame) -> Result<u64, DecodeError>,
 ) -> Result<(), RestoreError> {
     let (mut objects, mut read) = (0_u64, Ok(()));
     let jobs = iter::from_fn(|| {
         let frame = read_frame(from).map_err(|error| read = Err(error)).ok()??;
-        let end = from.offset;
-        Some(move || (decode(&frame), end))
+        Some(move || decode(&frame))
     });
     thread::scope(|scope| {
         let (mut ahead, mut jobs) = (Ahead::new(scope, FRAMES_UNTHREADED), jobs.fuse());
-        while let Some((decoded, end)) = ahead.next_of(&mut jobs) {
+        while let Some(decoded) = ahead.next_of(&mut jobs) {
             let added = decoded.and_then(&mut *add);
             objects += added.map_err(|error| match error.downcast() {
                 Ok(not_kept) => *not_kept,
@@ -316,7 +295,6 @@ fn read_erased_section(
                     None => error.to_string(),
                 }),
             })?;
-            report(objects, end);
         }
         Ok::<_, RestoreError>(())
     })?;

@@ -13,7 +13,6 @@ use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::saved::check::{as_logged, read_backup};
 use crate::saved::inspection::{DroppedFields, Inspection};
-use crate::saved::progress::{Progress, Tell};
 use crate::saved::too_large;
 use crate::schema::changes::Changes;
 use crate::schema::codec::Record;
@@ -55,21 +54,8 @@ impl<S: Schema> Store<S> {
     /// # Errors
     /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
     /// must leap, and a proposer with a [`Cluster`](proposer::Cluster) does not [raise its term](proposer::Quorum::raise_term).
-    pub fn restore(&self, from: impl Read) -> Result<Version, RestoreStateError> {
-        self.restore_with(from, |_| {})
-    }
-
-    /// Like [`Store::restore`], and reports the progress of reading to `tell`. The transaction follows after that. Prefer it for a
-    /// progress bar.
-    ///
-    /// # Errors
-    /// Like [`Store::restore`].
-    pub fn restore_with(
-        &self,
-        mut from: impl Read,
-        mut tell: impl FnMut(Progress),
-    ) -> Result<Version, RestoreStateError> {
-        self.restore_backup(&mut from, None, &mut tell)
+    pub fn restore(&self, mut from: impl Read) -> Result<Version, RestoreStateError> {
+        self.restore_backup(&mut from, None)
     }
 
     /// Like [`Store::restore`], for a backup that is encrypted with another key than this store's log.
@@ -81,7 +67,7 @@ impl<S: Schema> Store<S> {
         mut from: impl Read,
         key: &Key,
     ) -> Result<Version, RestoreStateError> {
-        self.restore_backup(&mut from, Some(key.clone()), &mut |_| {})
+        self.restore_backup(&mut from, Some(key.clone()))
     }
 
     /// For `store-cli`: like [`Store::restore`], but first shows `confirm` the saved state, and the fields that this program drops of it.
@@ -97,7 +83,7 @@ impl<S: Schema> Store<S> {
         let dropped = std::sync::Mutex::default();
         let inspect =
             |object: &S::Any, record: &Record<'_>| inspection.count::<S>(object, record, &dropped);
-        let saved = Arc::new(self.read_saved(from, key, &inspect, &mut |_| {})?);
+        let saved = Arc::new(self.read_saved(from, key, &inspect)?);
         let dropped = dropped.into_inner().unwrap_or_else(PoisonError::into_inner);
         let is_confirmed = confirm(&Snapshot::new(Arc::clone(&saved)), &dropped);
         is_confirmed.then(|| self.restore_saved(&saved)).transpose()
@@ -111,7 +97,7 @@ impl<S: Schema> Store<S> {
         mut from: impl Read,
         amend: Amend<'_, S>,
     ) -> Result<Version, RestoreStateError> {
-        let saved = self.read_saved(&mut from, None, &|_, _| {}, &mut |_| {})?;
+        let saved = self.read_saved(&mut from, None, &|_, _| {})?;
         let is_own = self.has_passed(saved.position);
         self.replace(&saved.tables, saved.position, is_own, Some(amend))
     }
@@ -164,9 +150,8 @@ impl<S: Schema> Store<S> {
         &self,
         from: &mut dyn Read,
         key: Option<Key>,
-        tell: Tell<'_>,
     ) -> Result<Version, RestoreStateError> {
-        self.restore_saved(&self.read_saved(from, key, &|_, _| {}, tell)?)
+        self.restore_saved(&self.read_saved(from, key, &|_, _| {})?)
     }
 
     /// Returns a saved state, which shares its equal objects with the current state. The key defaults to that of the log.
@@ -175,7 +160,6 @@ impl<S: Schema> Store<S> {
         from: &mut dyn Read,
         key: Option<Key>,
         inspect: &(dyn Fn(&S::Any, &Record<'_>) + Sync),
-        tell: Tell<'_>,
     ) -> Result<Root<S>, RestoreStateError> {
         self.check_process().map_err(TransactionError::Aborted)?;
         let key = key.or_else(|| self.proposer().key());
@@ -189,7 +173,7 @@ impl<S: Schema> Store<S> {
             let is_needed = intake.as_ref().is_none_or(|it| lock(it).admits(&object));
             is_needed.then_some(object)
         };
-        let (saved, _) = read_backup::<S>(from, key.as_ref(), &keep, tell)?;
+        let (saved, _) = read_backup::<S>(from, key.as_ref(), &keep)?;
         match intake.and_then(|it| lock(&it).refusal()) {
             Some(reason) => Err(TransactionError::Aborted(reason).into()),
             None => Ok(saved),

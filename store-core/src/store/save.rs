@@ -27,23 +27,11 @@ impl<S: Schema> Store<S> {
     /// If writing to `out` fails, or this program could not read an object back. Only objects of an earlier release can cause that.
     /// Also if this member [has no state](crate::Snapshot::has_state); nothing is written then.
     pub fn save(&self, out: impl Write) -> io::Result<LogPosition> {
-        self.save_with(out, |_| {})
-    }
-
-    /// Like [`Store::save`], and reports its progress to `tell`. Prefer it for a progress bar.
-    ///
-    /// # Errors
-    /// Like [`Store::save`].
-    pub fn save_with(
-        &self,
-        out: impl Write,
-        tell: impl FnMut(Progress),
-    ) -> io::Result<LogPosition> {
         self.check_process().map_err(io::Error::other)?;
         if self.proposer().key().is_some() {
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, ENCRYPTED));
         }
-        self.save_plain_with(out, tell)
+        self.save_plain(out)
     }
 
     /// Like [`Store::save`], but writes plain text even if the log is encrypted.
@@ -54,10 +42,8 @@ impl<S: Schema> Store<S> {
         self.save_plain_with(out, |_| {})
     }
 
-    /// Like [`Store::save_plain`], and reports its progress to `tell`.
-    ///
-    /// # Errors
-    /// Like [`Store::save`] on a plain log.
+    /// For `stated`: like [`Store::save_plain`], and reports its progress to `tell`.
+    #[doc(hidden)]
     pub fn save_plain_with(
         &self,
         mut out: impl Write,

@@ -1,6 +1,8 @@
 //! The quota at its edges. The simulation has transactions in flight, followers and elections.
 
 use std::assert_matches;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
 
 use proposer::{Journal, JournalOptions, Loopback};
@@ -92,6 +94,7 @@ fn a_backup_that_exceeds_the_quota_only_by_its_versions_is_restored() {
 fn a_restore_holds_no_more_of_a_backup_than_the_quota_allows() {
     /// Each decoded blob has a reference.
     static DECODED: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
+    static HELD_MAX: AtomicUsize = AtomicUsize::new(0);
 
     #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
     struct Blob {
@@ -104,6 +107,7 @@ fn a_restore_holds_no_more_of_a_backup_than_the_quota_allows() {
     }
 
     fn count() -> Arc<()> {
+        HELD_MAX.fetch_max(Arc::strong_count(&DECODED), Relaxed);
         Arc::clone(&DECODED)
     }
 
@@ -128,12 +132,14 @@ fn a_restore_holds_no_more_of_a_backup_than_the_quota_allows() {
 
     let small = open();
     small.set_quota(Some(quota));
-    let (before, mut held) = (Arc::strong_count(&DECODED), 0);
-    // The last report follows the last object.
-    let refused = small.restore_with(&*saved, |_| held = Arc::strong_count(&DECODED) - before);
+    let before = Arc::strong_count(&DECODED);
+    HELD_MAX.store(before, Relaxed);
+    let refused = small.restore(&*saved);
     let Err(RestoreStateError::Transaction(TransactionError::Aborted(reason))) = refused else {
         panic!("the restore exceeds the quota");
     };
     assert_eq!(reason, AbortReason::OverQuota { size, quota });
-    assert!((1..=10).contains(&held), "{held} blobs were held");
+    // Ten of the 200 fit, and each decoding thread holds a few more.
+    let held = HELD_MAX.load(Relaxed) - before;
+    assert!((1..=50).contains(&held), "{held} blobs were held");
 }

@@ -181,36 +181,30 @@ fn an_installed_state_sets_the_position_of_a_replica() {
 
 #[test]
 #[ignore = "takes long: cargo xtask ci ignored"]
-fn saving_and_restoring_report_progress() {
+fn saving_reports_its_progress() {
     let source = filled(30_000);
     let (mut reported, mut bytes) = (Vec::new(), Vec::new());
     source
-        .save_with(&mut bytes, |progress| reported.push(progress))
+        .save_plain_with(&mut bytes, |progress| reported.push(progress))
         .unwrap();
     assert!(reported.len() > 1, "{reported:?}");
     assert!(reported.is_sorted_by_key(|progress| (progress.objects, progress.bytes)));
     let last = reported.pop().unwrap();
     assert_eq!(
-        (last.objects, last.percent()),
-        (30_001, Some(100)),
+        (last.objects, last.objects_total),
+        (30_001, 30_001),
         "a worker, too"
     );
     assert_eq!(last.bytes, bytes.len() as u64);
-    assert!(reported[0].percent() < Some(100), "{reported:?}");
-
-    let mut read = Vec::new();
-    store()
-        .restore_with(bytes.as_slice(), |progress| read.push(progress))
-        .unwrap();
-    assert_eq!(read.last(), Some(&last));
-    assert_eq!(read[0].objects, reported[0].objects);
-    assert_eq!(read[0].percent(), None);
+    assert!(reported[0].objects < last.objects, "{reported:?}");
 
     let mut reported = Vec::new();
     store()
-        .save_with(Vec::new(), |progress| reported.push(progress.percent()))
+        .save_plain_with(Vec::new(), |progress| {
+            reported.push(progress.objects == progress.objects_total)
+        })
         .unwrap();
-    assert_eq!(reported, [Some(100)], "an empty state is complete at once");
+    assert_eq!(reported, [true], "an empty state is complete at once");
 }
 
 #[test]

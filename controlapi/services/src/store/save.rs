@@ -41,7 +41,7 @@ pub(super) fn save(store: Store<Orchestration>) -> Response<Messages<SaveRespons
 /// Returns a response without data.
 fn response(progress: Option<Progress>) -> SaveResponse {
     let objects = progress.map(|progress| progress.objects);
-    let total = progress.and_then(|progress| progress.objects_total);
+    let total = progress.map(|progress| progress.objects_total);
     SaveResponse {
         objects: objects.unwrap_or_default(),
         objects_total: total.unwrap_or_default(),

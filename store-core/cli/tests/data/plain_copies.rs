@@ -22,9 +22,8 @@ fn an_encrypted_store_saves_plain_text_only_if_the_caller_says_so() {
     for store in [&journal, &cluster.leader().store] {
         fill(store);
         let mut saved = Vec::new();
-        for refused in [store.save(&mut saved), store.save_with(&mut saved, |_| {})] {
-            assert_eq!(refused.unwrap_err().kind(), io::ErrorKind::PermissionDenied);
-        }
+        let refused = store.save(&mut saved).unwrap_err();
+        assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
         assert!(saved.is_empty());
         store.save_plain(&mut saved).unwrap();
         assert_eq!(check_backup::<Tables>(&*saved, None).unwrap().objects(), 6);

@@ -108,7 +108,7 @@ impl<S: Schema> StoreState<S> {
                 object
             }))
         };
-        let (position, mut tables) = saved::load::<S>(from, &mut |_| {}, keep, fill)?;
+        let (position, mut tables) = saved::load::<S>(from, keep, fill)?;
         drop(before);
         let mut after = self.after_step();
         let serial = lock(&self.committing);
@@ -159,7 +159,7 @@ impl<S: Schema> StoreState<S> {
             }
             Ok(Some(object))
         };
-        let (origin, tables) = saved::load::<S>(from, &mut |_| {}, keep, Tables::filled)?;
+        let (origin, tables) = saved::load::<S>(from, keep, Tables::filled)?;
         let version = self.options.first_version(origin);
         let version = version.ok_or_else(|| saved::too_large(origin.version))?;
         let position = LogPosition {

@@ -99,52 +99,41 @@ mod store;
 
 pub mod plumbing;
 
-#[doc(hidden)]
-pub mod offline;
+#[cfg(feature = "derive")]
+pub mod messagepack;
 
-#[cfg(all(debug_assertions, feature = "derive"))]
 #[doc(hidden)]
-pub mod precompiled;
+pub mod internal;
+
+#[doc(hidden)]
+pub mod __private;
 
 pub use commit::base_of::BaseOf;
-#[doc(hidden)]
-pub use commit::loan::Loan;
 pub use commit::options::StoreOptions;
 pub use commit::portion::Deleted;
-#[doc(hidden)]
-pub use commit::sweep::Sweep;
 pub use commit::timer::Operation;
 pub use commit::write::WriteTx;
 pub use engine::{Table, TableMemory};
 pub use object::Object;
-#[doc(hidden)]
-pub use object::TypeVisitor;
 pub use object::error::{
     CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError,
 };
 pub use object::index::Index;
-pub use object::key::{KEY_BYTES_MAX, Key};
-#[doc(hidden)]
-pub use object::key::{KeyPart, UnsizedKeyPart};
+pub use object::key::{KEY_BYTES_MAX, Key, KeyBuf};
 pub use object::limited::Limited;
-#[cfg(feature = "derive")]
-pub use object::messagepack;
 pub use object::meta::Meta;
-#[doc(hidden)]
-pub use object::point_in_time::PointInTime;
 pub use object::query::Query;
 pub use object::reference::ReferenceError;
 #[cfg(feature = "derive")]
 pub use object::stowed::{StowError, Stowed};
-#[doc(no_inline)]
-pub use plumbing::*;
 pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, RestoreError, Version};
 pub use saved::check::{BackupReport, check_backup};
 pub use saved::digest::Digest;
-pub use saved::progress::Progress;
 pub use schema::Schema;
+pub use schema::changes::Changes;
 pub use schema::event::{Change, Event};
 pub use schema::kind::{Checked, Kind, Rules};
+pub use schema::tables::StateView;
 pub use store::Store;
 pub use store::backup::{Backup, BackupError, PendingBackup};
 pub use store::batch::{Batch, BatchError, BatchReport};

@@ -1,21 +1,14 @@
-//! Items that most programs never name: macros use them, methods return them, or they serve tables and keys that are written by hand.
-//!
-//! The crate root exports all of them too, so `store_core::Changes` is `store_core::plumbing::Changes`.
-
-pub mod inheritance;
-pub mod targets;
+//! Items that most programs never name: methods return them, or they serve tables and keys that are written by hand.
 
 pub use crate::engine::{IndexMemory, TableDef};
 pub use crate::object::compound::{AsKey, CompoundKey, FirstPart, Within};
 pub use crate::object::index::{Indexes, Keys};
-pub use crate::object::key::{KeyBuf, PrefixKey};
+pub use crate::object::key::PrefixKey;
 pub use crate::object::measurement::Measurement;
 pub use crate::object::reference::{References, RefersTo};
 pub use crate::object::topic::Topic;
 pub use crate::schema::AnyObject;
-pub use crate::schema::changes::Changes;
 pub use crate::schema::kind::{KindDef, ListedIn};
-pub use crate::schema::tables::StateView;
 pub use crate::store::read::LatestView;
 pub use crate::view::groups::Groups;
 pub use crate::view::rows::Rows;

@@ -5,7 +5,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use ref_cast::RefCast;
-use store_core::{Key, KeyBuf, PrefixKey};
+use store_core::plumbing::PrefixKey;
+use store_core::{Key, KeyBuf};
 
 /// A name that is compared and found by its lower-case form.
 ///

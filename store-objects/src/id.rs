@@ -6,7 +6,8 @@ use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 
 use ref_cast::RefCast;
-use store_core::{Key, KeyBuf, PrefixKey, RefersTo};
+use store_core::plumbing::{PrefixKey, RefersTo};
+use store_core::{Key, KeyBuf};
 
 /// The id of an object of kind `O`: any text, compared byte by byte.
 ///

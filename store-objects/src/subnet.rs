@@ -5,7 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ops::RangeInclusive;
 
 #[cfg(feature = "store")]
-use store_core::{Key, KeyBuf, PrefixKey};
+use store_core::plumbing::PrefixKey;
+use store_core::{Key, KeyBuf};
 
 /// All addresses with the same network prefix. The host bits of `address` are ignored.
 ///

@@ -13,7 +13,7 @@ mod status;
 
 use store_core::{Store, Version};
 use store_objects::Orchestration;
-use store_service::TrackedState;
+use store_service::internal::TrackedState;
 use tonic::{Request, Response, Status, Streaming};
 
 use control_rpc::statehouse::store_server::Store as StoreRpc;

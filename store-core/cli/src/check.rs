@@ -3,7 +3,8 @@
 use std::fs;
 use std::io::Write;
 
-use store_core::{Schema, offline};
+use store_core::Schema;
+use store_core::internal::offline;
 
 use crate::Result;
 use crate::fields::ON_MODIFY;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use store_core::offline::DroppedFields;
+use store_core::internal::offline::DroppedFields;
 use store_core::{Schema, Store};
 
 use crate::format::describe_dropped;

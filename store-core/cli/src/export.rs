@@ -5,7 +5,8 @@ use std::path::Path;
 use std::slice;
 
 use proposer::backup::create_file;
-use store_core::{Schema, offline};
+use store_core::Schema;
+use store_core::internal::offline;
 
 use crate::Result;
 use crate::format::{End, Header, LISTED_MAX, Listed, list_dropped};

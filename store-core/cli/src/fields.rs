@@ -10,7 +10,7 @@ mod messagepack;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 
-use store_core::offline::{self, Inspection, Recode};
+use store_core::internal::offline::{self, Inspection, Recode};
 
 use crate::Result;
 

@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use proposer::{Epoch, Incarnation, LogPosition, Term, Version};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use store_core::offline::DroppedFields;
+use store_core::internal::offline::DroppedFields;
 
 use crate::Result;
 

@@ -14,7 +14,8 @@ use std::path::Path;
 
 use proposer::log::{flush_dir, flush_file};
 use proposer::{Key, backup};
-use store_core::{Schema, Snapshot, offline};
+use store_core::internal::offline;
+use store_core::{Schema, Snapshot};
 use tempfile::NamedTempFile;
 
 use self::content::Content;

@@ -7,7 +7,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Serializer;
 use serde_json::ser::{CompactFormatter, Formatter};
-use store_core::{Object, offline};
+use store_core::Object;
+use store_core::internal::offline;
 
 use crate::Result;
 use crate::format::GUARD;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use proposer::Version;
-use store_core::messagepack::content_hash;
-use store_core::{Event, Meta, Object, Schema, offline};
+use store_core::__private::messagepack::content_hash;
+use store_core::internal::offline;
+use store_core::{Event, Meta, Object, Schema};
 
 use crate::Result;
 use crate::fields::check_json;

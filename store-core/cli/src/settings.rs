@@ -20,7 +20,7 @@ mod variable_prefix;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches, Id};
 use proposer::{JournalOptions, Key, Proposer, StartError};
-use store_core::offline::open_inspected;
+use store_core::internal::offline::open_inspected;
 use store_core::{Changes, Schema, Store, StoreOptions};
 
 pub use open::OpenStore;

@@ -6,7 +6,7 @@ use std::path::Path;
 use proposer::erased::Replica;
 use proposer::log::StoppedDir;
 use proposer::{Key, RestoreError, StartError, Version, backup};
-use store_core::offline::{DroppedFields, Inspection, load_inspected};
+use store_core::internal::offline::{DroppedFields, Inspection, load_inspected};
 use store_core::{Schema, Snapshot};
 
 use crate::creation::SALVAGE;

@@ -5,7 +5,10 @@ use std::{iter, thread};
 use proposer::ahead::Ahead;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use store_core::{AnyObject as _, Object, Query, Schema, Snapshot, TypeVisitor, offline};
+use store_core::__private::TypeVisitor;
+use store_core::internal::offline;
+use store_core::plumbing::AnyObject as _;
+use store_core::{Object, Query, Schema, Snapshot};
 
 use crate::Result;
 use crate::flaws::Flaws;

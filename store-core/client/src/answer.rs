@@ -6,7 +6,7 @@ use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, 
 use reqwest::{RequestBuilder, Response};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use store_service::http_forms::{PROBLEM, Problem};
+use store_service::internal::http_forms::{PROBLEM, Problem};
 use tokio::time::timeout;
 
 use crate::client::Client;

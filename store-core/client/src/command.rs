@@ -11,8 +11,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use store_core::{Committed, Position};
-use store_service::http_forms::{ASK, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
-use store_service::{FirstUse, RequestId, TypedCommand, check_finite};
+use store_service::internal::http_forms::{
+    ASK, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE,
+};
+use store_service::internal::{FirstUse, check_finite};
+use store_service::{RequestId, TypedCommand};
 
 use crate::answer::{JSON, Prospect};
 use crate::client::Client;
@@ -40,7 +43,7 @@ impl<C: TypedCommand> RemoteCommand for C {
     type Refusal = C::Error;
 
     fn check(&self) -> Result<(), String> {
-        let encoded = store_core::messagepack::encode_message(self);
+        let encoded = store_core::__private::messagepack::encode_message(self);
         encoded.map(drop).map_err(|error| error.to_string())
     }
 }

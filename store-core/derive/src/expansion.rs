@@ -81,14 +81,14 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             #encoding
 
             fn decode(bytes: &[u8]) -> ::std::result::Result<Self, __store::DecodeError> {
-                __store::messagepack::decode_object(bytes)
+                __store::__private::messagepack::decode_object(bytes)
             }
 
             fn content_hash(&self) -> ::std::option::Option<u128> {
-                __store::messagepack::content_hash(self)
+                __store::__private::messagepack::content_hash(self)
             }
 
-            fn visit_type(visitor: &mut impl __store::TypeVisitor) {
+            fn visit_type(visitor: &mut impl __store::__private::TypeVisitor) {
                 visitor.derived::<Self>();
             }
 
@@ -116,7 +116,7 @@ fn encoding(options: &Options) -> TokenStream {
                 &self,
                 decoded: ::std::option::Option<&Self>
             ) -> ::std::result::Result<(), __store::RuleError> {
-                __store::messagepack::check_decoded(self, decoded)
+                __store::__private::messagepack::check_decoded(self, decoded)
             }
         }
     });
@@ -125,25 +125,25 @@ fn encoding(options: &Options) -> TokenStream {
             __store::Object::measure_encoding(self).map(|_| ())
         }
 
-        fn measure_encoding(&self) -> ::std::result::Result<__store::Measurement, __store::RuleError> {
-            __store::messagepack::#module measure(self)
+        fn measure_encoding(&self) -> ::std::result::Result<__store::plumbing::Measurement, __store::RuleError> {
+            __store::__private::messagepack::#module measure(self)
         }
 
         fn encode_checked(
             &self,
             out: &mut ::std::vec::Vec<u8>
-        ) -> ::std::result::Result<__store::Measurement, __store::RuleError> {
-            __store::messagepack::#module encode_checked(self, out)
+        ) -> ::std::result::Result<__store::plumbing::Measurement, __store::RuleError> {
+            __store::__private::messagepack::#module encode_checked(self, out)
         }
 
         #check_decoded
 
         fn encode(&self, out: &mut ::std::vec::Vec<u8>) {
-            __store::messagepack::#module encode(self, out);
+            __store::__private::messagepack::#module encode(self, out);
         }
 
         fn encoded_len(&self) -> usize {
-            __store::messagepack::#module encoded_len(self)
+            __store::__private::messagepack::#module encoded_len(self)
         }
     }
 }
@@ -175,7 +175,7 @@ fn expires(name: &Ident, index: &Index<'_>) -> TokenStream {
                 Self::#constant.by_system_time(|object, keys| keys.extend(&__store::Expires::expires_at(object)));
 
             fn expires_at(&self) -> ::std::option::Option<::std::time::SystemTime> {
-                ::std::option::Option::Some(<#of as __store::PointInTime>::system_time_of(#time))
+                ::std::option::Option::Some(<#of as __store::__private::PointInTime>::system_time_of(#time))
             }
         }
     }
@@ -241,10 +241,10 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
 fn are_identical(parts: &[Part<'_>]) -> TokenStream {
     let fields = parts.iter().map(|part| {
         let (name, of) = (part.path(), &part.ty);
-        quote!(<__store::messagepack::Probe<#of>>::are_identical(&one.#name, &other.#name))
+        quote!(<__store::__private::messagepack::Probe<#of>>::are_identical(&one.#name, &other.#name))
     });
     quote!(|one, other| {
-        use __store::messagepack::NotPlain as _;
+        use __store::__private::messagepack::NotPlain as _;
         #(#fields)&&*
     })
 }
@@ -273,7 +273,7 @@ fn list(indexes: &[Index<'_>], options: &Options) -> Option<TokenStream> {
     let all: Vec<_> = own.chain(by_hand).collect();
     (!all.is_empty()).then(|| {
         quote! {
-            fn indexes(list: &mut __store::Indexes<Self>) {
+            fn indexes(list: &mut __store::plumbing::Indexes<Self>) {
                 list #(#all)*;
             }
         }
@@ -301,12 +301,12 @@ fn references(declaration: &Declaration<'_>) -> Option<(TokenStream, TokenStream
         quote_spanned!(span=> .#add::<#target>(Self::#index))
     });
     let list = quote! {
-        fn references(list: &mut __store::References<Self>) {
+        fn references(list: &mut __store::plumbing::References<Self>) {
             list #(#calls)*;
         }
     };
     let bounds = references.iter().map(|(_, Reference { target, .. })| {
-        quote_spanned!(at(target.span())=> #target: __store::targets::Target<__S>)
+        quote_spanned!(at(target.span())=> #target: __store::__private::targets::Target<__S>)
     });
     let targets = quote! {
         impl #name {
@@ -345,6 +345,8 @@ mod tests {
         let code: String = code.to_string().split_whitespace().collect();
         [
             "__store::",
+            "__private::",
+            "plumbing::",
             "::std::any::",
             "::std::ops::",
             "::std::option::",

@@ -46,12 +46,12 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
             }
 
             fn describe_order(&self, out: &mut __store::KeyBuf) {
-                use __store::UnsizedKeyPart as _;
+                use __store::__private::UnsizedKeyPart as _;
                 #order
             }
 
             fn describe_order_of_type(out: &mut __store::KeyBuf) {
-                use __store::UnsizedKeyPart as _;
+                use __store::__private::UnsizedKeyPart as _;
                 #order
             }
         }
@@ -87,7 +87,7 @@ fn order(fields: &Fields) -> TokenStream {
             let of = &field.ty;
             quote! {
                 #(__store::Key::encode(#name, out);)*
-                <__store::KeyPart<#of>>::describe(#position, out);
+                <__store::__private::KeyPart<#of>>::describe(#position, out);
             }
         });
     quote!(#(#fields)*)

@@ -8,8 +8,8 @@ use axum::extract::{DefaultBodyLimit, FromRequest as _, Request};
 use axum::http::StatusCode;
 use futures_util::StreamExt as _;
 use serde::de::DeserializeOwned;
-use store_core::offline::excerpt;
-use store_service::http_forms::BAD_REQUEST;
+use store_core::internal::offline::excerpt;
+use store_service::internal::http_forms::BAD_REQUEST;
 use tokio::time::timeout;
 
 use crate::error::{COMMAND_TOO_LARGE, HttpError};

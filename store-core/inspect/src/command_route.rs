@@ -8,8 +8,11 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, on, post};
 use serde::{Deserialize, Serialize};
 use store_core::{Committed, Kind, Version};
-use store_service::http_forms::{ASK, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE};
-use store_service::{Commands, Receipt, RequestId, TypedCommand, latest_version};
+use store_service::internal::http_forms::{
+    ASK, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE,
+};
+use store_service::internal::latest_version;
+use store_service::{Commands, Receipt, RequestId, TypedCommand};
 
 use crate::error::{HttpError, UNREADABLE_REPLY, negotiate, wants_json};
 use crate::{command_body, json, output};

@@ -12,7 +12,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::value::RawValue;
 use store_core::{NoState, PageError, Version, ViewError};
-use store_service::http_forms::{
+use store_service::internal::http_forms::{
     BAD_REQUEST, Outcome, PROBLEM, Problem, REFUSED, SINCE, UNREADABLE_REFUSAL,
 };
 use store_service::{COMMAND_BYTES_MAX, CommandError, InvalidRequestId, Refusal};

@@ -10,7 +10,7 @@ use axum::response::Response;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::Value;
-use store_core::offline::describe_query;
+use store_core::internal::offline::describe_query;
 use store_core::{Kind, Object, Query, Schema, Store};
 use tokio::sync::mpsc;
 use tokio::time::Instant;

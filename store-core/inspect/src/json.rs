@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use serde_json::{Result, Value};
-use store_service::check_finite;
+use store_service::internal::check_finite;
 
 pub(crate) fn to_string(value: &(impl Serialize + ?Sized)) -> Result<String> {
     let json = serde_json::to_string(value)?;

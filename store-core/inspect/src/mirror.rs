@@ -17,7 +17,7 @@ use store_core::{
     EventBatch, Followed, Kind, Position, Query, Read as _, ResultChange, Schema, Snapshot, Store,
     ViewError, Watch,
 };
-use store_service::check_finite;
+use store_service::internal::check_finite;
 use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 
 use ring::digest::{SHA256, digest};
 use rmpv::Value;
-use store_core::messagepack::with_stack_for;
+use store_core::__private::messagepack::with_stack_for;
 
 use crate::command::TypedCommand;
 use crate::message::{decode_value, encode_value, split_mark, write};

@@ -75,8 +75,6 @@ mod refusal;
 
 mod command;
 
-#[doc(hidden)]
-pub mod http_forms;
 mod message;
 
 mod objects_within;
@@ -99,25 +97,16 @@ mod comparison;
 mod expiry;
 mod reconciler;
 
-#[cfg(all(debug_assertions, not(test)))]
 #[doc(hidden)]
-pub mod precompiled;
+pub mod internal;
 
 pub use clock::TestClock;
 pub use command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, REPLY_BYTES_MAX, TypedCommand};
 pub use command_stats::CommandStats;
 pub use commands::Commands;
-#[doc(hidden)]
-pub use commands::latest_version;
 pub use comparison::compare_members;
-#[doc(hidden)]
-pub use comparison::tracked::{ReachedState, TrackedState};
 pub use expiry::{expire, expire_with_grace};
 pub use failure::Failure;
-#[doc(hidden)]
-pub use finite::check_finite;
-#[doc(hidden)]
-pub use first_use::FirstUse;
 pub use leading::while_leading;
 pub use proposer::Term;
 pub use receipt::Receipt;

@@ -4,7 +4,8 @@ use rmpv::Value;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use store_core::{AbortReason, messagepack};
+use store_core::__private::messagepack;
+use store_core::AbortReason;
 
 use crate::failure::{caught, text};
 use crate::request_id::RequestId;

@@ -10,8 +10,9 @@ use rmpv::Value;
 use serde::Deserializer;
 use serde::de::value::{MapAccessDeserializer, MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Error as _, IntoDeserializer, Visitor};
-use store_core::messagepack::decoding;
-use store_core::{DecodeError, KindDef, Schema};
+use store_core::__private::messagepack::decoding;
+use store_core::plumbing::KindDef;
+use store_core::{DecodeError, Schema};
 
 use crate::failure::{caught, text};
 use crate::message::{split_mark, write};

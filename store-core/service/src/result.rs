@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
-use store_core::messagepack::with_stack_for;
-use store_core::{KindDef, Schema};
+use store_core::__private::messagepack::with_stack_for;
+use store_core::Schema;
+use store_core::plumbing::KindDef;
 
 use crate::fingerprint::Fingerprint;
 use crate::message::{Answer, Excess, decode_value, encode, encode_value, split_mark};

@@ -33,7 +33,7 @@ impl From<DeleteError> for Undone {
 }
 
 impl<S: Schema> WriteTx<'_, S> {
-    /// Deletes as much of an object's [cascade](crate::References) as fits into a [portion](Self::delete_portion), and the object last.
+    /// Deletes as much of an object's [cascade](crate::plumbing::References) as fits into a [portion](Self::delete_portion), and the object last.
     /// Says whether more is left.
     ///
     /// If so, commit, and call it again in the next transaction or command. [`Store::delete_cascade`](crate::Store::delete_cascade) does

@@ -15,7 +15,7 @@ use crate::view::read::Read as _;
 #[non_exhaustive]
 #[must_use = "objects may be left; check `more`, and if it is set, delete them in another transaction"]
 pub struct Deleted {
-    /// The number of deleted objects. For a query, those that a [cascade](crate::References) has deleted with them do not count.
+    /// The number of deleted objects. For a query, those that a [cascade](crate::plumbing::References) has deleted with them do not count.
     pub count: usize,
     /// Whether objects may be left that the call was meant to delete.
     pub more: bool,
@@ -36,7 +36,7 @@ impl<S: Schema> WriteTx<'_, S> {
     /// The portion ends when the whole transaction has [`batch_changes_max`](crate::StoreOptions::batch_changes_max) changes or 256 KiB.
     /// It ends earlier if the store or the log has lower limits, and leaves a quarter of the log's limit for further changes. The first
     /// deletion of a call may exceed the portion, so a call that reports more objects has always deleted at least one. An object and its
-    /// [cascade](crate::References) are always in the same portion.
+    /// [cascade](crate::plumbing::References) are always in the same portion.
     ///
     /// The limit of the query applies to this call. Objects beyond it do not count as [`more`](Deleted::more).
     ///

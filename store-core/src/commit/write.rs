@@ -364,7 +364,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         self.modify::<O>(key, |object| *object = changed).map(Some)
     }
 
-    /// Removes the object with this primary key and returns it. Objects that [refer](crate::References) to it with `cascade` are removed
+    /// Removes the object with this primary key and returns it. Objects that [refer](crate::plumbing::References) to it with `cascade` are removed
     /// first. If they may be too many for one transaction, use [`Store::delete_cascade`](crate::Store::delete_cascade).
     ///
     /// # Errors

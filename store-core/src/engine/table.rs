@@ -51,7 +51,8 @@ const PRIMARY: usize = 0;
 /// A [`Store`](crate::Store) consists of such tables. Use one on its own if you need neither a log nor watches.
 ///
 /// ```
-/// # use store_core::{DecodeError, Index, Indexes, Meta, Object};
+/// # use store_core::plumbing::Indexes;
+/// # use store_core::{DecodeError, Index, Meta, Object};
 /// use std::sync::Arc;
 /// use store_core::Table;
 /// # #[derive(Debug)]

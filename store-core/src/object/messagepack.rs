@@ -1,16 +1,4 @@
-//! The encoding of objects that `#[derive(Object)]` uses: `MessagePack` with the names of the fields.
-//!
-//! Because each field has its name, another release of a program can add, remove, reorder and rename fields with serde's own
-//! attributes. [Changing a table](crate::guides::changing_a_table) shows how.
-//!
-//! A field with `#[serde(skip)]` gets its default on the way. Unless the table is declared exact, the store keeps the decoded object, so the
-//! writer sees that at once. The store refuses `Some(None)` and `Some(Value::Null)` if they would be read back as `None`.
-//!
-//! This encoding is *compact*: an IP address is its bytes, for example. Some values survive only the [`readable`] encoding, in which they
-//! have the form that they have in JSON. The store refuses them with a hint at `#[object(readable)]`.
-//!
-//! Use a `BTreeMap` or `BTreeSet` where you would use a `HashMap` or `HashSet`, whose order differs between processes. Otherwise equal
-//! replicas store different bytes, and with a `HashSet` they also have different [digests](crate::Digest).
+//! Implements [the encoding of derived objects](crate::messagepack).
 
 pub(crate) mod extension;
 mod flattened;
@@ -29,16 +17,13 @@ use self::style::{Form, Style};
 pub use self::survival::{check_decoded, encode_message};
 pub(super) use self::survival::{encode_canonical, encode_sorted};
 use crate::object::Object;
-#[doc(hidden)]
 pub use crate::object::content_hash::content_hash;
 use crate::object::error::RuleError;
 use crate::object::measurement::Measurement;
 pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
-#[doc(hidden)]
 pub use crate::object::plain::{NotPlain, Plain, Probe};
 use crate::object::purpose::storing;
-#[doc(hidden)]
 pub use crate::object::purpose::{comparing, decoding};
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
@@ -66,7 +51,6 @@ pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
 }
 
 /// For the derive: does the work of [`measure`] and [`encode`] in one pass.
-#[doc(hidden)]
 pub fn encode_checked(
     object: &impl Serialize,
     out: &mut Vec<u8>,

@@ -163,32 +163,32 @@ macro_rules! schema {
         const _: () = {
             enum __Ordinal { $(#[cfg($cfg)] $name),* }
 
-            const __INHERITED: usize = 0 $(+ <<$base as $crate::Schema>::Any as $crate::AnyObject<$base>>::KINDS)?;
-            const __OWN: &[$crate::KindDef<$schema>] = &[$(#[cfg($cfg)] $crate::KindDef::of::<$kind>()),*];
+            const __INHERITED: usize = 0 $(+ <<$base as $crate::Schema>::Any as $crate::plumbing::AnyObject<$base>>::KINDS)?;
+            const __OWN: &[$crate::plumbing::KindDef<$schema>] = &[$(#[cfg($cfg)] $crate::plumbing::KindDef::of::<$kind>()),*];
 
-            impl $crate::AnyObject<$schema> for $any {
+            impl $crate::plumbing::AnyObject<$schema> for $any {
                 const KINDS: usize = __INHERITED + <[()]>::len(&[$(#[cfg($cfg)] ()),*]);
 
                 fn ordinal(&self) -> usize {
                     match *self {
-                        $(Self::Base(ref object) => $crate::AnyObject::<$base>::ordinal(object),)?
+                        $(Self::Base(ref object) => $crate::plumbing::AnyObject::<$base>::ordinal(object),)?
                         $(#[cfg($cfg)] Self::$name(_) => __INHERITED + __Ordinal::$name as usize,)*
                     }
                 }
 
                 // Inlined, it would make every crate that uses the schema compile all its tables again.
                 #[inline(never)]
-                fn kinds() -> &'static [$crate::KindDef<$schema>] {
+                fn kinds() -> &'static [$crate::plumbing::KindDef<$schema>] {
                     $crate::schema!(@kinds $schema $(, $base)?)
                 }
 
-                fn visit_types(_visitor: &mut impl $crate::TypeVisitor) {
-                    $(<<$base as $crate::Schema>::Any as $crate::AnyObject<$base>>::visit_types(_visitor);)?
+                fn visit_types(_visitor: &mut impl $crate::__private::TypeVisitor) {
+                    $(<<$base as $crate::Schema>::Any as $crate::plumbing::AnyObject<$base>>::visit_types(_visitor);)?
                     $(#[cfg($cfg)] <$kind as $crate::Object>::visit_type(_visitor);)*
                 }
 
                 $(fn is_retired_by_base(table: &str) -> bool {
-                    $crate::inheritance::is_retired::<$base>(table)
+                    $crate::__private::inheritance::is_retired::<$base>(table)
                 })?
             }
 
@@ -196,11 +196,11 @@ macro_rules! schema {
 
             $(
                 #[cfg($cfg)]
-                impl $crate::ListedIn<$schema> for $kind {}
+                impl $crate::plumbing::ListedIn<$schema> for $kind {}
 
                 #[cfg($cfg)]
                 const _: () = ::std::assert!(
-                    $crate::inheritance::may_list::<$kind>(::std::concat!(::std::module_path!(), "::", ::std::stringify!($schema))),
+                    $crate::__private::inheritance::may_list::<$kind>(::std::concat!(::std::module_path!(), "::", ::std::stringify!($schema))),
                     ::std::concat!(
                         "`", ::std::stringify!($name), "` would lose its rules and its encoding in this schema; ",
                         "extend its own schema instead, as in `struct ", ::std::stringify!($schema), ": Base {{ … }}`"
@@ -212,7 +212,7 @@ macro_rules! schema {
 
                 #[cfg($cfg)]
                 const _: fn() = {
-                    use $crate::targets::NoTargets as _;
+                    use $crate::__private::targets::NoTargets as _;
                     <$kind>::__require_targets::<$schema>
                 };
 
@@ -229,25 +229,25 @@ macro_rules! schema {
                         if let $any::$name(object) = object { Some(object) } else { None }
                     }
 
-                    fn table() -> &'static $crate::TableDef<Self> {
-                        static TABLE: ::std::sync::OnceLock<$crate::TableDef<$kind>> = ::std::sync::OnceLock::new();
-                        TABLE.get_or_init($crate::TableDef::new)
+                    fn table() -> &'static $crate::plumbing::TableDef<Self> {
+                        static TABLE: ::std::sync::OnceLock<$crate::plumbing::TableDef<$kind>> = ::std::sync::OnceLock::new();
+                        TABLE.get_or_init($crate::plumbing::TableDef::new)
                     }
                 }
 
                 #[cfg($cfg)]
-                impl<__S> $crate::inheritance::Lists<$kind, __S> for $schema {}
+                impl<__S> $crate::__private::inheritance::Lists<$kind, __S> for $schema {}
 
                 #[cfg($cfg)]
-                impl<__S: $crate::inheritance::Extended> $crate::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize + 1 }>
+                impl<__S: $crate::__private::inheritance::Extended> $crate::__private::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize + 1 }>
                     for $schema
                 where
-                    Self: $crate::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize }>,
+                    Self: $crate::__private::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize }>,
                     $kind: $crate::Kind<__S>,
                 {
-                    fn push(kinds: &mut ::std::vec::Vec<$crate::KindDef<__S>>) {
-                        <Self as $crate::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize }>>::push(kinds);
-                        kinds.push($crate::inheritance::inherited::<__S, $kind>());
+                    fn push(kinds: &mut ::std::vec::Vec<$crate::plumbing::KindDef<__S>>) {
+                        <Self as $crate::__private::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize }>>::push(kinds);
+                        kinds.push($crate::__private::inheritance::inherited::<__S, $kind>());
                     }
                 }
             )*
@@ -262,22 +262,22 @@ macro_rules! schema {
 
     (@kinds $schema:ident) => { __OWN };
     (@kinds $schema:ident, $base:ty) => {{
-        static KINDS: ::std::sync::OnceLock<::std::vec::Vec<$crate::KindDef<$schema>>> = ::std::sync::OnceLock::new();
-        KINDS.get_or_init(|| $crate::inheritance::kinds::<$schema, __INHERITED>(__OWN))
+        static KINDS: ::std::sync::OnceLock<::std::vec::Vec<$crate::plumbing::KindDef<$schema>>> = ::std::sync::OnceLock::new();
+        KINDS.get_or_init(|| $crate::__private::inheritance::kinds::<$schema, __INHERITED>(__OWN))
     }};
 
     (@inherited_kinds $schema:ident) => {
-        impl<__S: $crate::Schema> $crate::inheritance::FirstKinds<__S, 0> for $schema {
-            fn push(_: &mut ::std::vec::Vec<$crate::KindDef<__S>>) {}
+        impl<__S: $crate::Schema> $crate::__private::inheritance::FirstKinds<__S, 0> for $schema {
+            fn push(_: &mut ::std::vec::Vec<$crate::plumbing::KindDef<__S>>) {}
         }
     };
     (@inherited_kinds $schema:ident, $base:ty) => {
-        impl<__S: $crate::Schema> $crate::inheritance::FirstKinds<__S, __INHERITED> for $schema
+        impl<__S: $crate::Schema> $crate::__private::inheritance::FirstKinds<__S, __INHERITED> for $schema
         where
-            $base: $crate::inheritance::FirstKinds<__S, __INHERITED>,
+            $base: $crate::__private::inheritance::FirstKinds<__S, __INHERITED>,
         {
-            fn push(kinds: &mut ::std::vec::Vec<$crate::KindDef<__S>>) {
-                <$base as $crate::inheritance::FirstKinds<__S, __INHERITED>>::push(kinds);
+            fn push(kinds: &mut ::std::vec::Vec<$crate::plumbing::KindDef<__S>>) {
+                <$base as $crate::__private::inheritance::FirstKinds<__S, __INHERITED>>::push(kinds);
             }
         }
     };
@@ -287,28 +287,28 @@ macro_rules! schema {
         const DIGEST_ORDER: &'static [&'static str] = <$base as $crate::Schema>::DIGEST_ORDER;
 
         fn encode_changes(changes: &[$crate::Event<Self>], out: &mut ::std::vec::Vec<u8>) {
-            $crate::inheritance::encode_changes(changes, out);
+            $crate::__private::inheritance::encode_changes(changes, out);
         }
 
         fn encoded_change_len(change: &$crate::Event<Self>) -> usize {
-            $crate::inheritance::encoded_change_len(change)
+            $crate::__private::inheritance::encoded_change_len(change)
         }
 
         fn decode_changes(bytes: &[u8]) -> ::std::result::Result<::std::vec::Vec<$crate::Event<Self>>, $crate::DecodeError> {
-            $crate::inheritance::decode_changes(bytes)
+            $crate::__private::inheritance::decode_changes(bytes)
         }
 
         fn write_record(object: &Self::Any, out: &mut ::std::vec::Vec<u8>) {
-            $crate::inheritance::write_record::<Self>(object, out);
+            $crate::__private::inheritance::write_record::<Self>(object, out);
         }
 
         fn read_record(body: &mut &[u8]) -> ::std::result::Result<Option<Self::Any>, $crate::DecodeError> {
-            $crate::inheritance::read_record::<Self>(body)
+            $crate::__private::inheritance::read_record::<Self>(body)
         }
     };
 
     (@extends $schema:ident, $base:ty) => {
-        impl $crate::inheritance::Extended for $schema {
+        impl $crate::__private::inheritance::Extended for $schema {
             type Base = $base;
 
             fn wrap(object: <$base as $crate::Schema>::Any) -> __AnyObject {
@@ -322,15 +322,15 @@ macro_rules! schema {
         }
 
         // The two bounds agree. This crate can rule out the first for its own tables, and the crate of `__S` the second for its tables.
-        impl<__O, __S> $crate::inheritance::Lists<__O, __S> for $schema
+        impl<__O, __S> $crate::__private::inheritance::Lists<__O, __S> for $schema
         where
-            $base: $crate::inheritance::Lists<__O, $schema> + $crate::inheritance::Lists<__O, __S>,
+            $base: $crate::__private::inheritance::Lists<__O, $schema> + $crate::__private::inheritance::Lists<__O, __S>,
         {
         }
 
-        impl<__O: $crate::Kind<$base>> $crate::inheritance::Inherits<$schema, __O> for $crate::inheritance::Schemas
+        impl<__O: $crate::Kind<$base>> $crate::__private::inheritance::Inherits<$schema, __O> for $crate::__private::inheritance::Schemas
         where
-            $base: $crate::inheritance::Lists<__O, $schema>,
+            $base: $crate::__private::inheritance::Lists<__O, $schema>,
         {
             const ORDINAL: usize = <__O as $crate::Kind<$base>>::ORDINAL;
 
@@ -339,25 +339,25 @@ macro_rules! schema {
             }
 
             fn unwrap(object: &__AnyObject) -> Option<&::std::sync::Arc<__O>> {
-                <__O as $crate::Kind<$base>>::unwrap(<$schema as $crate::inheritance::Extended>::unwrap(object)?)
+                <__O as $crate::Kind<$base>>::unwrap(<$schema as $crate::__private::inheritance::Extended>::unwrap(object)?)
             }
 
-            fn table() -> &'static $crate::TableDef<__O> {
+            fn table() -> &'static $crate::plumbing::TableDef<__O> {
                 <__O as $crate::Kind<$base>>::table()
             }
         }
 
-        impl<__B: $crate::Schema> $crate::inheritance::Extends<$schema, __B> for $crate::inheritance::Schemas
+        impl<__B: $crate::Schema> $crate::__private::inheritance::Extends<$schema, __B> for $crate::__private::inheritance::Schemas
         where
-            Self: $crate::inheritance::Extends<$base, __B>,
+            Self: $crate::__private::inheritance::Extends<$base, __B>,
         {
             fn wrap(object: __B::Any) -> __AnyObject {
-                __AnyObject::Base(<Self as $crate::inheritance::Extends<$base, __B>>::wrap(object))
+                __AnyObject::Base(<Self as $crate::__private::inheritance::Extends<$base, __B>>::wrap(object))
             }
 
             fn unwrap(object: &__AnyObject) -> Option<&__B::Any> {
-                let object = <$schema as $crate::inheritance::Extended>::unwrap(object)?;
-                <Self as $crate::inheritance::Extends<$base, __B>>::unwrap(object)
+                let object = <$schema as $crate::__private::inheritance::Extended>::unwrap(object)?;
+                <Self as $crate::__private::inheritance::Extends<$base, __B>>::unwrap(object)
             }
         }
     };

@@ -55,7 +55,7 @@ pub trait ListedIn<S> {}
 /// To implement this trait for a table, list it as `Job with rules` in [`schema!`](crate::schema!), which has an example.
 ///
 /// A rule sees the transaction before the change. The store checks the rules first, before all other conditions; for a deletion,
-/// after it has found the object and checked its [references](crate::References). In a cascade, a rule sees the deletions before its own.
+/// after it has found the object and checked its [references](crate::plumbing::References). In a cascade, a rule sees the deletions before its own.
 /// The store also asks about deletions that it only tries, so a rule must have no side effects. Replicas do not check rules again.
 ///
 /// The rules of a table belong to the schema that lists it. A schema that extends that one cannot replace them, or add to them.

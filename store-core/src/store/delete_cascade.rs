@@ -18,7 +18,7 @@ use crate::wait::pending::Committed;
 const SETBACKS_MAX: usize = 4;
 
 impl<S: Schema> Store<S> {
-    /// Deletes an object with its [cascade](crate::References), however large that is. Other writers take their turns meanwhile.
+    /// Deletes an object with its [cascade](crate::plumbing::References), however large that is. Other writers take their turns meanwhile.
     ///
     /// It first checks every reference and rule of the whole cascade, and deletes nothing if one refuses. Then each transaction deletes one
     /// [portion](WriteTx::delete_cascade_portion), and leaves all references true. The object goes last. So the deletion is not atomic, and

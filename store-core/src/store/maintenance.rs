@@ -36,7 +36,7 @@ impl<S: Schema> Store<S> {
     }
 
     /// Removes an index from a table in use. Returns false if the table has no index of that name, or if a
-    /// [reference](crate::References) needs it.
+    /// [reference](crate::plumbing::References) needs it.
     ///
     /// Snapshots taken before keep the index. Later queries that use it panic. Only this store drops the index: if the kind declares
     /// it, the index and its uniqueness are back after restoring a saved state or reopening the log.

@@ -129,7 +129,7 @@ pub trait Read: sealed::Sealed {
         table.find_longest_prefix(index, text)
     }
 
-    /// Returns the objects of a table that [refer](crate::References) to an object that does not exist, once for each such target.
+    /// Returns the objects of a table that [refer](crate::plumbing::References) to an object that does not exist, once for each such target.
     ///
     /// Transactions create no such references. They can come from a release of your program that did not declare the reference, or from a
     /// restore.

@@ -3,7 +3,8 @@
 use std::cell::Cell;
 
 use proposer::Loopback;
-use store_core::{DecodeError, Digest, Indexes, Meta, Object, Schema, Store, Watch, schema};
+use store_core::plumbing::Indexes;
+use store_core::{DecodeError, Digest, Meta, Object, Schema, Store, Watch, schema};
 
 thread_local! {
     /// Number of objects that this thread has encoded.

@@ -9,8 +9,9 @@ use std::thread;
 use crate::support::PATIENCE;
 use crate::support::manual::Manual;
 use proposer::{AbortReason, Applied, Incarnation, Outcome, Proposal, ProposalId, Replica, Term};
+use store_core::plumbing::Indexes;
 use store_core::{
-    Changes, DecodeError, Event, Index, Indexes, Meta, Object, Read, Schema, Store, Version, schema,
+    Changes, DecodeError, Event, Index, Meta, Object, Read, Schema, Store, Version, schema,
 };
 
 /// An object that calls its store when it is dropped.

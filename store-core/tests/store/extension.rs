@@ -62,7 +62,7 @@ fn written<S: Schema>(
 
 /// Returns the tables of the changes in their order, and the number of saved objects.
 fn read<S: Schema>((entry, saved): &(Vec<u8>, Vec<u8>)) -> (Vec<&'static str>, usize) {
-    use store_core::AnyObject as _;
+    use store_core::plumbing::AnyObject as _;
     let changes = Changes::<S>::decode(entry).unwrap();
     let tables = changes.iter().map(|change| change.object().ordinal());
     let tables = tables.map(|ordinal| S::kinds()[ordinal].table()).collect();

@@ -6,10 +6,8 @@ use std::time::{Duration, Instant};
 use crate::support::manual::Manual;
 use crate::support::{Job, Runner, create, job, options};
 use proposer::{AbortReason, Payload as _};
-use store_core::{
-    Changes, Closed, NoBatch, Read as _, Store, TransactionError, Version, WaitTimeoutError, Watch,
-    WatchEnd,
-};
+use store_core::plumbing::{Closed, WaitTimeoutError};
+use store_core::{Changes, NoBatch, Read as _, Store, TransactionError, Version, Watch, WatchEnd};
 
 /// Writers heard that the replica was not the leader, watchers and those who waited for a version heard nothing.
 #[test]

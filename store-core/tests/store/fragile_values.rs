@@ -83,8 +83,8 @@ fn some_of_nothing_survives_or_is_refused_in_each_encoding() {
     ] {
         let fields = vec![Field::Told { owner: Some(None) }, field];
         let stowed = Stowed::new(&fields).map(|it| it.get().unwrap());
-        let sent =
-            messagepack::encode_message(&fields).map(|bytes| messagepack::decode(&bytes).unwrap());
+        let sent = store_core::__private::messagepack::encode_message(&fields)
+            .map(|bytes| messagepack::decode(&bytes).unwrap());
         for result in [
             through!(compact, fields),
             through!(readable, fields),

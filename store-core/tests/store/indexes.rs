@@ -57,7 +57,7 @@ impl store_core::Key for Code {
     }
 }
 
-impl store_core::PrefixKey for Code {
+impl store_core::plumbing::PrefixKey for Code {
     type Prefix = Self;
 
     fn encode_prefix(prefix: &Self, out: &mut store_core::KeyBuf) {

@@ -9,7 +9,8 @@ use std::time::{Duration, SystemTime};
 
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
-use store_core::{Index, Key, KeyBuf, Meta, Object, PrefixKey, Query, Table};
+use store_core::plumbing::PrefixKey;
+use store_core::{Index, Key, KeyBuf, Meta, Object, Query, Table};
 
 pub(crate) fn form<K: Key + ?Sized>(key: &K) -> Vec<u8> {
     KeyBuf::of(key).as_slice().to_vec()

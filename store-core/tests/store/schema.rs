@@ -2,7 +2,8 @@
 
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::{Checked, KindDef, Meta, Object, RuleError, Rules, Schema, StateView, Store};
+use store_core::plumbing::KindDef;
+use store_core::{Checked, Meta, Object, RuleError, Rules, Schema, StateView, Store};
 
 mod old {
     use super::{Deserialize, Meta, Object, Serialize};
@@ -84,7 +85,7 @@ fn rules_may_be_generic_and_the_only_schema_of_a_table_is_inferred() {
     }
     impl<S: Schema> Rules<S> for Locked
     where
-        Self: store_core::ListedIn<S>,
+        Self: store_core::plumbing::ListedIn<S>,
     {
         fn check(_: &Checked<'_, Self>, _: &StateView<'_, S>) -> Result<(), RuleError> {
             Err(RuleError::new("the table is read-only"))

@@ -8,9 +8,8 @@ use std::path::Path;
 
 use crate::support::{Job, Runner, Worker, create, job, worker};
 use proposer::{Journal, JournalOptions, Loopback, Payload as _, StartError};
-use store_core::{
-    Changes, DecodeError, Index, Indexes, Meta, Object, Read as _, Schema, Store, schema,
-};
+use store_core::plumbing::Indexes;
+use store_core::{Changes, DecodeError, Index, Meta, Object, Read as _, Schema, Store, schema};
 
 /// Declares a schema under a name, with the tables in this order.
 macro_rules! schemas {

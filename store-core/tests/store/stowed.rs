@@ -8,7 +8,8 @@ use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
-use store_core::messagepack::{decode, encode_message};
+use store_core::__private::messagepack::encode_message;
+use store_core::messagepack::decode;
 use store_core::{
     Digest, Kind, Meta, Object, Read as _, Schema, Store, StowError, Stowed, WriteError, schema,
 };

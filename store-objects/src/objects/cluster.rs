@@ -2,7 +2,8 @@
 //!
 //! There is only one, named `default`, although the store allows more.
 
-use store_core::{Index, Indexes, Object};
+use store_core::plumbing::Indexes;
+use store_core::{Index, Object};
 
 use super::{ById, extract};
 use crate::wire::{Cluster, IndexEntry};

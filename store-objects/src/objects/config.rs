@@ -1,6 +1,7 @@
 //! Configs: data for services that is not secret.
 
-use store_core::{Index, Indexes, Object};
+use store_core::plumbing::Indexes;
+use store_core::{Index, Object};
 
 use super::{ById, extract};
 use crate::wire::{Config, IndexEntry};

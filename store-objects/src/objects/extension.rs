@@ -3,7 +3,8 @@
 //! An extension has no spec and cannot be updated. Its name is the kind of its [`Resource`]s. It cannot be deleted while they
 //! exist.
 
-use store_core::{Checked, Index, Indexes, Object, Read as _, RuleError, Rules, StateView};
+use store_core::plumbing::Indexes;
+use store_core::{Checked, Index, Object, Read as _, RuleError, Rules, StateView};
 
 use super::{ById, Orchestration, extract, resource};
 use crate::wire::{Extension, IndexEntry, Resource};

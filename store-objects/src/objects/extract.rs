@@ -1,6 +1,7 @@
 //! Index keys that all kinds have in common: `name` and `custom`.
 
-use store_core::{Key, KeyBuf, Keys, PrefixKey};
+use store_core::plumbing::{Keys, PrefixKey};
+use store_core::{Key, KeyBuf};
 
 use crate::wire::IndexEntry;
 use crate::{Annotated, FoldedName};

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use store_core::{Index, Indexes, Object, Read};
+use store_core::plumbing::Indexes;
+use store_core::{Index, Object, Read};
 
 use super::{ById, Orchestration, extract};
 use crate::wire::{IndexEntry, Network};

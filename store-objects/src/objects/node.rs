@@ -2,7 +2,8 @@
 //!
 //! Names are not unique, because two nodes may report the same hostname. The name in a node's spec is not used.
 
-use store_core::{Index, Indexes, Object};
+use store_core::plumbing::Indexes;
+use store_core::{Index, Object};
 
 use super::{ById, extract};
 use crate::wire::{IndexEntry, Node};

@@ -2,7 +2,8 @@
 //!
 //! Names are unique across all kinds.
 
-use store_core::{Checked, Index, Indexes, Object, Read as _, RuleError, Rules, StateView};
+use store_core::plumbing::Indexes;
+use store_core::{Checked, Index, Object, Read as _, RuleError, Rules, StateView};
 
 use super::{ById, Orchestration, extension, extract};
 use crate::wire::{IndexEntry, Resource};

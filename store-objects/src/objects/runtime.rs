@@ -1,6 +1,6 @@
 //! Index keys that services and tasks derive from the spec of a task.
 
-use store_core::Keys;
+use store_core::plumbing::Keys;
 
 use crate::wire::task_spec::Runtime;
 use crate::wire::{Config, ContainerSpec, Network, NetworkAttachmentConfig, Secret, TaskSpec};

@@ -2,7 +2,8 @@
 //!
 //! The store does not restrict access to them.
 
-use store_core::{Index, Indexes, Object};
+use store_core::plumbing::Indexes;
+use store_core::{Index, Object};
 
 use super::{ById, extract};
 use crate::wire::{IndexEntry, Secret};

@@ -2,7 +2,8 @@
 //!
 //! The indexes contain only the current spec, not the previous one.
 
-use store_core::{Index, Indexes, Key, KeyBuf, Object};
+use store_core::plumbing::Indexes;
+use store_core::{Index, Key, KeyBuf, Object};
 
 use super::{ById, extract, runtime};
 use crate::wire::port_config::PublishMode;

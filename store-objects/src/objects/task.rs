@@ -4,7 +4,8 @@ mod decode;
 
 use std::borrow::Cow;
 
-use store_core::{Index, Indexes, Key, KeyBuf, Object};
+use store_core::plumbing::Indexes;
+use store_core::{Index, Key, KeyBuf, Object};
 
 use super::{ById, extract, runtime};
 use crate::wire::{Config, IndexEntry, Network, Node, Secret, Service, Task, TaskState, Volume};

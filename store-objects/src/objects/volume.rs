@@ -1,6 +1,7 @@
 //! Volumes: storage that a plugin provides to the whole cluster.
 
-use store_core::{Checked, Index, Indexes, Object, Read as _, RuleError, Rules, StateView};
+use store_core::plumbing::Indexes;
+use store_core::{Checked, Index, Object, Read as _, RuleError, Rules, StateView};
 
 use super::{ById, Orchestration, extract};
 use crate::wire::{Driver, IndexEntry, Volume};

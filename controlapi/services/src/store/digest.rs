@@ -3,7 +3,7 @@
 use control_core::Refusal;
 use store_core::{Digest, Version};
 use store_objects::Orchestration;
-use store_service::TrackedState;
+use store_service::internal::TrackedState;
 use tokio::task::spawn_blocking;
 
 /// Returns the digest at the version of the state or a later one, as soon as the store has committed it.

@@ -5,7 +5,8 @@ use std::io::{self, Write};
 
 use control_core::Refusal;
 use control_rpc::statehouse::SaveResponse;
-use store_core::{Progress, Store};
+use store_core::Store;
+use store_core::internal::Progress;
 use store_objects::Orchestration;
 use tokio::task::spawn_blocking;
 use tonic::Response;

@@ -7,7 +7,7 @@ use control_rpc::statehouse::{DigestRequest, DigestResponse, Member, StatusRespo
 use controlapi_manager::cluster::{Cluster, Leader, ManagerStatus};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
-use store_service::TrackedState;
+use store_service::internal::TrackedState;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};

@@ -9,9 +9,8 @@ use std::task::{Context, Poll, ready};
 use control_core::{Refusal, WatchEnded};
 use control_rpc::blocking;
 use controlapi_manager::shutdown::Shutdown;
-use store_core::{
-    Epoch, EventBatch, HistoryError, Store, Subscription, SubscriptionStream, Version, WatchEnd,
-};
+use store_core::plumbing::SubscriptionStream;
+use store_core::{Epoch, EventBatch, HistoryError, Store, Subscription, Version, WatchEnd};
 use store_objects::Orchestration;
 use store_objects::wire::WatchMessage;
 use tokio::sync::OwnedSemaphorePermit;

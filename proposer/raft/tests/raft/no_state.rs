@@ -10,9 +10,10 @@ use axum::http::{HeaderMap, Request, Uri};
 use axum::response::IntoResponse as _;
 use futures_util::FutureExt as _;
 use proposer::Loopback;
+use store_core::plumbing::WaitTimeoutError;
 use store_core::{
-    BackupError, Followed, HistoryError, PageError, Query, Read as _, Store, Version,
-    WaitTimeoutError, Watch, WatchEnd, check_backup,
+    BackupError, Followed, HistoryError, PageError, Query, Read as _, Store, Version, Watch,
+    WatchEnd, check_backup,
 };
 use store_inspect::{HttpError, Inspector, query_page};
 use tower::ServiceExt as _;

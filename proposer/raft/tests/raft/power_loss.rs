@@ -15,7 +15,8 @@ use proposer_raft::{
     replay_stopped,
 };
 use proposer_testing::is_linux_or_skip;
-use store_core::{Changes, Read as _, Snapshot, Store, offline};
+use store_core::internal::offline;
+use store_core::{Changes, Read as _, Snapshot, Store};
 
 use crate::support::*;
 

@@ -4,7 +4,7 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::net::UnixStream;
 
 use proposer::{Cluster, RequestError};
-use store_core::offline::{dropped_from_first_backup, log_key};
+use store_core::internal::offline::{dropped_from_first_backup, log_key};
 use store_core::{BackupError, BackupReport, Schema, Store};
 
 use crate::Result;

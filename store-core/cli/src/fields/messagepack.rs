@@ -1,7 +1,7 @@
 //! Lists and replaces the parts of an encoded object, without the fields that are nil. It uses no recursion, because the object may be deep.
 
-use store_core::messagepack::readable::MARK;
-use store_core::offline::{messagepack_head, stowed_header};
+use store_core::__private::messagepack::readable::MARK;
+use store_core::internal::offline::{messagepack_head, stowed_header};
 
 use super::{Part, Step};
 

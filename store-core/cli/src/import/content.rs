@@ -8,7 +8,9 @@ use proposer::LogPosition;
 use proposer::ahead::Ahead;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use store_core::{AnyObject as _, Schema, offline};
+use store_core::Schema;
+use store_core::internal::offline;
+use store_core::plumbing::AnyObject as _;
 
 use super::edits::Edit;
 use super::mistake::located;

@@ -2,7 +2,8 @@
 
 use std::collections::HashSet;
 
-use store_core::{Schema, Snapshot, offline};
+use store_core::internal::offline;
+use store_core::{Schema, Snapshot};
 
 use crate::Result;
 use crate::flaws::Flaws;

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-use store_core::offline::excerpt;
+use store_core::internal::offline::excerpt;
 
 use crate::fields::field_at;
 use crate::values::Value;

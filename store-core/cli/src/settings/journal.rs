@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use proposer::log::{StoppedDir, Vault, has_data, has_log};
 use proposer::{Journal, Key};
-use store_core::offline::{DroppedFields, dropped_from_first_backup, load_inspected};
+use store_core::internal::offline::{DroppedFields, dropped_from_first_backup, load_inspected};
 use store_core::{Changes, Schema, Store};
 
 use crate::creation::{Creation, IF_MISSING, SALVAGE};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use proposer::{DatabaseProblem, StartError};
 use proposer_postgres::{Database, Postgres, PostgresOptions, probe};
-use store_core::offline::dropped_from_first_backup;
+use store_core::internal::offline::dropped_from_first_backup;
 use store_core::{Changes, Schema, Store};
 
 use crate::creation::{Creation, IF_MISSING};

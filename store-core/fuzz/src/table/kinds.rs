@@ -3,9 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use store_core::{
-    DecodeError, Index, Indexes, Key, KeyBuf, Meta, Object, PrefixKey, Schema, Version, schema,
-};
+use store_core::plumbing::{Indexes, PrefixKey};
+use store_core::{DecodeError, Index, Key, KeyBuf, Meta, Object, Schema, Version, schema};
 
 /// A key of any bytes; they are shared, since a model is often copied.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,7 +4,8 @@
 //! follows the changes up to the newest of these versions. Nothing is written, and no writer waits.
 
 use futures_util::StreamExt as _;
-use store_core::{Digest, EventBatch, Schema, Snapshot, Store, SubscriptionStream, Version, Watch};
+use store_core::plumbing::SubscriptionStream;
+use store_core::{Digest, EventBatch, Schema, Snapshot, Store, Version, Watch};
 
 /// The number of transactions that may commit until the version is chosen: those of a busy cluster during two slow round trips.
 const TRANSACTIONS_MAX: usize = 16_384;

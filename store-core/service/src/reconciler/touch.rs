@@ -1,7 +1,7 @@
 //! Recognizes a touch: an update that changes only the version and times of its object.
 
+use store_core::__private::messagepack::{comparing, decoding, with_stack_for};
 use store_core::Object;
-use store_core::messagepack::{comparing, decoding, with_stack_for};
 
 use crate::failure::caught;
 

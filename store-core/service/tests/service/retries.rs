@@ -157,7 +157,8 @@ fn a_collection_with_a_similar_name_keeps_its_order() {
         }
     }
 
-    let sent = store_core::messagepack::encode_message(&OrderedHashSet(vec![3, 1, 2])).unwrap();
+    let sent =
+        store_core::__private::messagepack::encode_message(&OrderedHashSet(vec![3, 1, 2])).unwrap();
     assert_eq!(
         store_core::messagepack::decode::<Vec<u8>>(&sent).unwrap(),
         [3, 1, 2]

@@ -3,7 +3,8 @@
 use proposer::{DecodeError, Incarnation, Term};
 
 use super::*;
-use crate::{Indexes, Meta, Object};
+use crate::plumbing::Indexes;
+use crate::{Meta, Object};
 
 #[derive(Clone, Debug)]
 struct Job(u8);

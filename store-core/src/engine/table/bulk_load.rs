@@ -31,7 +31,7 @@ impl<O: Object> Table<O> {
     /// #     fn key(&self) -> &str { &self.0 }
     /// #     fn meta(&self) -> store_core::Meta { store_core::Meta::default() }
     /// #     fn set_meta(&mut self, _: store_core::Meta) {}
-    /// #     fn indexes(_: &mut store_core::Indexes<Self>) {}
+    /// #     fn indexes(_: &mut store_core::plumbing::Indexes<Self>) {}
     /// #     fn encode(&self, _: &mut Vec<u8>) {}
     /// #     fn decode(_: &[u8]) -> Result<Self, store_core::DecodeError> { Err("not stored".into()) }
     /// # }

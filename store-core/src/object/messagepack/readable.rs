@@ -1,7 +1,4 @@
-//! The encoding of tables with `#[object(readable)]`: `MessagePack` in which values have the form that they have in JSON.
-//!
-//! serde reads flattened fields, and untagged and internally tagged enums, from a buffer that expects that form. So an address within them
-//! survives only in this encoding. It begins with [`MARK`], so [`decode`](super::decode) reads both encodings.
+//! Implements [the readable encoding](crate::messagepack::readable).
 
 use serde::Serialize;
 
@@ -34,7 +31,6 @@ pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
 }
 
 /// Like [`encode_checked`](super::encode_checked), for the readable encoding.
-#[doc(hidden)]
 pub fn encode_checked(
     object: &impl Serialize,
     out: &mut Vec<u8>,

@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use proposer::{Loopback, Payload as _};
 use serde::{Deserialize, Serialize};
+use store_core::plumbing::{Indexes, References};
 use store_core::{
-    Change, Changes, Checked, DecodeError, Event, Index, Indexes, Kind, Meta, Object, Read as _,
-    ReferenceError, References, RuleError, Rules, StateView, Store, StoreOptions, TransactionError,
-    Version, WriteError, WriteTx, schema,
+    Change, Changes, Checked, DecodeError, Event, Index, Kind, Meta, Object, Read as _,
+    ReferenceError, RuleError, Rules, StateView, Store, StoreOptions, TransactionError, Version,
+    WriteError, WriteTx, schema,
 };
 
 use crate::support::options;

@@ -3,9 +3,9 @@
 use std::assert_matches;
 
 use proposer::{Loopback, StartError};
+use store_core::plumbing::References;
 use store_core::{
-    DecodeError, Index, Meta, Object, Read as _, ReferenceError, References, Store, WriteError,
-    schema,
+    DecodeError, Index, Meta, Object, Read as _, ReferenceError, Store, WriteError, schema,
 };
 
 use super::tables::*;

@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::{Bound, RangeBounds as _};
 
-use store_core::Groups;
+use store_core::plumbing::Groups;
 
 use super::*;
 

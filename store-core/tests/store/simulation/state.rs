@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use proposer::Version;
-use store_core::{AnyObject as _, Event, Query, Read};
+use store_core::plumbing::AnyObject as _;
+use store_core::{Event, Query, Read};
 
 use crate::support::{AnyObject, Job, Runner, Worker};
 

@@ -16,9 +16,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use proposer::Loopback;
+use store_core::plumbing::Indexes;
 use store_core::{
-    Checked, CreateError, DecodeError, Index, Indexes, Meta, Object, RuleError, Rules, Schema,
-    StateView, Store, StoreOptions, Version, schema,
+    Checked, CreateError, DecodeError, Index, Meta, Object, RuleError, Rules, Schema, StateView,
+    Store, StoreOptions, Version, schema,
 };
 
 /// How long to wait for something that must happen: far longer than anything takes on a slow machine.

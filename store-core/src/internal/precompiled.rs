@@ -9,7 +9,8 @@ use std::error::Error;
 use proposer::{DecodeError, Loopback};
 
 use crate::object::messagepack;
-use crate::{Index, Indexes, Meta, Object, Read as _, Store, Watch, schema};
+use crate::plumbing::Indexes;
+use crate::{Index, Meta, Object, Read as _, Store, Watch, schema};
 
 /// Its key and its `Meta`.
 #[derive(Clone, Debug, Default)]

@@ -1,0 +1,10 @@
+//! What our other crates need. It may change in any release.
+
+pub mod http_forms;
+#[cfg(all(debug_assertions, not(test)))]
+pub mod precompiled;
+
+pub use crate::commands::latest_version;
+pub use crate::comparison::tracked::{ReachedState, TrackedState};
+pub use crate::finite::check_finite;
+pub use crate::first_use::FirstUse;

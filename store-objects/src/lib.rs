@@ -58,12 +58,9 @@ mod address_range;
 pub mod defaults;
 
 #[doc(hidden)]
-pub mod image;
+pub mod internal;
 
 pub mod limits;
-
-#[doc(hidden)]
-pub mod notes;
 
 pub mod pairing;
 
@@ -72,9 +69,6 @@ pub mod phrases;
 pub mod placement;
 
 pub mod references;
-
-#[doc(hidden)]
-pub mod reserved;
 
 #[cfg(feature = "store")]
 mod objects;

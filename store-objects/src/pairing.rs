@@ -5,10 +5,11 @@
 
 use std::path::Path;
 
+use crate::Annotated as _;
+use crate::internal::reserved;
 use crate::wire::node_status::State;
 use crate::wire::task_spec::Runtime;
 use crate::wire::{IndexEntry, Mount, Node, NodeRole, NodeSpec, TaskSpec, mount};
-use crate::{Annotated as _, reserved};
 
 /// Key of the index entry whose value is the node id of the engine's manager.
 pub const MANAGER_KEY: &str = reserved::MANAGER_KEY;

@@ -32,7 +32,7 @@ use crate::refusal::Refusal;
 use crate::write::object_bytes_max;
 
 /// Begins the id of a record; the id of the node follows. Clients cannot choose the ids of their extensions.
-pub const RECORD_PREFIX: &str = store_objects::reserved::REVOKED_PREFIX;
+pub const RECORD_PREFIX: &str = store_objects::internal::reserved::REVOKED_PREFIX;
 /// A revocation causes about this many entries of the list to be rewritten, however long the list is.
 const ENTRIES_PER_REVOCATION: usize = 16;
 /// Further records stay outside of the list, so that it takes about half of a transaction.

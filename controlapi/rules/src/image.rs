@@ -3,7 +3,7 @@
 //! The grammar is that of `distribution/reference` for names as users write them. References are only validated, neither
 //! completed nor resolved.
 
-use store_objects::image::{DEFAULT_REGISTRY, split_registry};
+use store_objects::internal::image::{DEFAULT_REGISTRY, split_registry};
 
 /// Maximum length of the complete name, including the registry and `library/`, which short names leave out.
 const NAME_BYTES_MAX: usize = 255;

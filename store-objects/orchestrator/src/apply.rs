@@ -3,12 +3,12 @@
 use std::time::SystemTime;
 
 use store_core::{CreateError, DeleteError, Read, UpdateError, WriteTx};
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::{
     Driver, IpamOptions, Network, Node, Service, Task, TaskState, TaskStatus,
 };
 use store_objects::{Id, Orchestration, Subnet, network};
-use store_specs::constraints;
+use store_specs::internal::constraints;
 
 use crate::completion::modify_service;
 use crate::nodes::accepts_tasks;

@@ -89,7 +89,7 @@ pub use store_objects::limits::{OBJECT_BYTES_MAX, TASKS_PER_SERVICE_MAX, TRANSAC
 pub use store_objects::placement::{Constraint, ConstraintError};
 #[doc(inline)]
 pub use store_objects::task::ORPHANED_BY_REMOVAL;
-use store_specs::slot_key;
+use store_specs::internal::slot_key;
 #[doc(inline)]
 pub use store_specs::{
     SpecCheck, fill_in_networks, is_current, may_roll_back, network_obstacle, rollback_obstacle,

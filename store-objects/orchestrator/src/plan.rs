@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use store_core::WriteTx;
 use store_objects::Orchestration;
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::{
     Driver, Endpoint, GenericResource, IpamOptions, NetworkAttachment, Service, Shared, Task,
     TaskSpec, TaskState, UpdateStatus, Version,

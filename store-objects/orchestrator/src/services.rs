@@ -27,8 +27,8 @@ use std::time::SystemTime;
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, IdSource, Orchestration, task};
+use store_specs::internal::release::Release;
 use store_specs::predates_limit;
-use store_specs::release::Release;
 
 use self::pauses::Pauses;
 use self::slot::remove;

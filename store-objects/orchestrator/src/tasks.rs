@@ -5,8 +5,10 @@
 pub(crate) use store_objects::task::{has_ended, is_wanted, may_run, state as observed};
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{Task, TaskState};
-pub(crate) use store_specs::release::{REJECTED_BY_ENFORCER, ended_by_itself, has_finished};
-pub(crate) use store_specs::task_times::{after, created, duration, reached, updated};
+pub(crate) use store_specs::internal::release::{
+    REJECTED_BY_ENFORCER, ended_by_itself, has_finished,
+};
+pub(crate) use store_specs::internal::task_times::{after, created, duration, reached, updated};
 
 pub(crate) const PENDING: i32 = TaskState::Pending as i32;
 pub(crate) const ASSIGNED: i32 = TaskState::Assigned as i32;

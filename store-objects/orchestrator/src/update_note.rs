@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use store_objects::reserved::UPDATE_LABEL;
+use store_objects::internal::reserved::UPDATE_LABEL;
 use store_objects::wire::Task;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl UpdateNote {
 
 #[cfg(test)]
 mod tests {
-    use store_objects::notes::without_notes;
+    use store_objects::internal::notes::without_notes;
 
     use super::*;
 

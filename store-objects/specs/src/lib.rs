@@ -18,31 +18,14 @@ mod replace_spec;
 
 mod rollback;
 
-// The control loops of `orchestrator` use the details of the hidden modules.
 #[doc(hidden)]
-pub mod network_spec;
+pub mod internal;
 
-#[doc(hidden)]
-pub mod node_networks;
-
-#[doc(hidden)]
-pub mod release;
-
-#[doc(hidden)]
-pub mod slot_key;
-
-#[doc(hidden)]
-pub mod task_times;
-
-#[doc(hidden)]
-pub use equivalence::constraints;
 pub use equivalence::{is_same_endpoint, is_same_task};
 #[doc(inline)]
-pub use network_spec::network_obstacle;
+pub use internal::network_spec::network_obstacle;
 #[doc(inline)]
-pub use node_networks::fill_in_networks;
+pub use internal::node_networks::fill_in_networks;
 pub use outdated::{SpecCheck, is_current, predates_limit};
-#[doc(hidden)]
-pub use replace_spec::has_same_previous_release;
 pub use replace_spec::update_spec_at;
 pub use rollback::{may_roll_back, rollback_obstacle};

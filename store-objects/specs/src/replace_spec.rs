@@ -9,8 +9,8 @@ use store_objects::wire::{ReplicatedService, Service, ServiceSpec, Shared, Updat
 use store_objects::{Id, Orchestration, task};
 
 use crate::equivalence::{has_same_policies, is_same_endpoint, is_same_placement, is_same_task};
+use crate::internal::release::Release;
 use crate::outdated::has_outdated_tasks;
-use crate::release::Release;
 
 /// How the message of a paused update ends after a request that did not resume it.
 const STILL_PAUSED: &str =

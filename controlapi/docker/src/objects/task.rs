@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use prost::Message;
 use prost::bytes::Bytes;
-use store_objects::notes::without_notes;
+use store_objects::internal::notes::without_notes;
 use store_objects::wire::task_status::RuntimeStatus;
 use store_objects::wire::{
     Annotations, ContainerStatus, GenericResource, Meta, Network, PortStatus, TaskSpec, TaskStatus,

@@ -15,7 +15,7 @@ use crate::cluster::Leader;
 use crate::member_name::{full_address, member_id};
 
 /// The label in a manager's description with the address at which no other member has reached it yet.
-pub(super) const NEW_ADDRESS_LABEL: &str = store_objects::reserved::NEW_ADDRESS_LABEL;
+pub(super) const NEW_ADDRESS_LABEL: &str = store_objects::internal::reserved::NEW_ADDRESS_LABEL;
 /// The header of a report with the full address at which the sender has reached the leader.
 const PROBED_HEADER: &str = "statehouse-probed";
 

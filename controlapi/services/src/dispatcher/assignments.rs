@@ -11,7 +11,7 @@ use control_core::NodeRefusal;
 use controlapi_manager::socket_mounts;
 use orchestrator::is_attachment;
 use store_core::{Change, Event, Follow, Followed, Read as _, Snapshot, Watch, WatchEnd};
-use store_objects::notes::without_notes;
+use store_objects::internal::notes::without_notes;
 use store_objects::task::{self, has_ended, state};
 use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;

@@ -12,7 +12,7 @@ use std::time::{Duration, SystemTime};
 use control_core::{NodeRefusal, Refusal};
 use controlapi_manager::background::write_each;
 use store_core::{Read as _, UpdateError, WriteTx};
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::task::{has_ended, is_wanted, state};
 use store_objects::wire::update_task_status_request::TaskStatusUpdate;
 use store_objects::wire::{Service, Task, TaskState, TaskStatus};

@@ -34,7 +34,7 @@ const MISSING: &str = "heartbeat failure for node in \"unknown\" state";
 const LOST: &str = "Node has been down for more than 24 hours";
 const SEARCHING: &str = "the other managers were removed; waiting until the node finds this one";
 /// A label in the description of an engine. It tells each leader that the engine needs more time, until a session replaces the description.
-const SEARCHING_LABEL: &str = store_objects::reserved::SEARCHING_LABEL;
+const SEARCHING_LABEL: &str = store_objects::internal::reserved::SEARCHING_LABEL;
 
 /// Marks all engines that are up, so that they get more time to find the only manager of a forced new cluster.
 ///

@@ -11,7 +11,7 @@ use control_testing::worker::{Worker, certify, connect, update};
 use control_testing::{PATIENCE, until};
 use controlapi::server::{self, Limits, bind};
 use store_core::{Kind, Object, Read as _};
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;
 use store_objects::wire::assignments_message::Type;

@@ -8,7 +8,7 @@ use store_objects::phrases::TAKEN;
 use store_objects::wire::ipam_config::AddressFamily;
 use store_objects::wire::{Driver, IpamConfig, Network};
 use store_objects::{Annotated as _, Id, Subnet, network};
-use store_specs::network_spec::{
+use store_specs::internal::network_spec::{
     OVERLAY, Overlay, Request, VXLAN_IDS, VXLAN_OPTION, complete, vxlan_ids,
 };
 

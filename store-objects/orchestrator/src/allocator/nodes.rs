@@ -11,7 +11,7 @@ use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Network, NetworkAttachment, Node};
 use store_objects::{Id, network, pairing};
-use store_specs::node_networks::abbreviate;
+use store_specs::internal::node_networks::abbreviate;
 
 use super::pause::Pause;
 use super::pools::{Holder, Lease, Pools, network_id};

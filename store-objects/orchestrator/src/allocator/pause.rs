@@ -6,7 +6,7 @@
 use std::time::{Duration, SystemTime};
 
 use store_objects::wire::NetworkAttachment;
-use store_specs::node_networks::is_abbreviated;
+use store_specs::internal::node_networks::is_abbreviated;
 
 /// Length of a [`Pause`] for each abbreviated network. Such a network takes about 50 bytes, so a node writes about 25 kB per second.
 const PAUSE_PER_NETWORK: Duration = Duration::from_millis(2);

@@ -14,13 +14,14 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::phrases::{ROLLED_BACK, WAITS_FOR_NODE};
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::update_config::FailureAction;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Task, TaskState, UpdateStatus};
-use store_specs::{has_same_previous_release, is_same_task, rollback_obstacle};
+use store_specs::internal::has_same_previous_release;
+use store_specs::{is_same_task, rollback_obstacle};
 
 use super::progress::{Outcome, Pace, Part, Progress};
 use super::record;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use store_core::{Object as _, Query, Read as _};
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::pairing::{has_dead_socket, mounts_docker_socket};
 use store_objects::placement::Constraint;
 use store_objects::wire::node_spec::Availability;
@@ -21,7 +21,8 @@ use store_objects::wire::{
     TaskState, UpdateConfig, Version,
 };
 use store_objects::{Annotated as _, Id, IdSource, defaults, references, service, task};
-use store_specs::{SpecCheck, constraints, is_same_endpoint};
+use store_specs::internal::constraints;
+use store_specs::{SpecCheck, is_same_endpoint};
 
 use super::pauses::Pauses;
 use crate::apply::status;

@@ -6,7 +6,7 @@
 use std::time::{Duration, SystemTime};
 
 use store_objects::defaults;
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::Task;
 
 use super::target::Target;

@@ -1,7 +1,7 @@
 //! What happens to a node never changes a service's spec. `simulation::stories` plays the siblings of these cases.
 
 use orchestrator::{Change, Plan, ServiceChange};
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::TaskState::{
     Assigned, Failed, Pending, Ready, Rejected, Running, Shutdown,
 };

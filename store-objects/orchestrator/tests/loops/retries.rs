@@ -1,6 +1,6 @@
 //! What follows a failed update, in the cases that `simulation::stories` does not play.
 
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::TaskState::{Complete, Failed, Rejected};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::restart_policy::RestartCondition;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::*;
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::TaskState::{Complete, Failed, Ready, Rejected, Running, Shutdown};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;

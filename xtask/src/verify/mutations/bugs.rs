@@ -57,7 +57,7 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     },
     Edit {
         what: "only the status decides about the previous spec",
-        file: "store-objects/specs/src/release.rs",
+        file: "store-objects/specs/src/internal/release.rs",
         original: "!has_lost_its_nodes && ",
         replacement: "!(BUG && self.service.update_status.is_some()) && !has_lost_its_nodes && ",
     },

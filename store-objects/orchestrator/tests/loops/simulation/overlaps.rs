@@ -7,8 +7,8 @@ use proposer::testing::{Random, for_each_seed};
 use store_objects::wire::TaskState::{Complete, Running};
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Service, Task};
-use store_specs::slot_key::{SlotKey, is_per_node};
-use store_specs::task_times::{created, updated};
+use store_specs::internal::slot_key::{SlotKey, is_per_node};
+use store_specs::internal::task_times::{created, updated};
 
 use crate::support::*;
 

@@ -16,11 +16,11 @@ use std::time::{Duration, SystemTime};
 use proposer::testing::{Random, for_each_seed};
 use store_core::Read as _;
 use store_objects::Id;
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::TaskState::{Assigned, Failed, Ready, Rejected, Running, Shutdown};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, Service, Task};
-use store_specs::task_times::reached;
+use store_specs::internal::task_times::reached;
 
 use self::node_rules::Operator;
 use self::nodes::{JOINER, NodeEvent};

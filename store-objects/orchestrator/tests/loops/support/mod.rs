@@ -23,7 +23,8 @@ use store_core::{
     AbortReason, Changes, Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions,
     Subscription, TransactionError, Watch,
 };
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
+use store_objects::internal::reserved;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;
 use store_objects::wire::placement_preference::Preference;
@@ -36,7 +37,7 @@ use store_objects::wire::{
     ReplicatedService, RestartPolicy, Service, ServiceSpec, Shared, SpreadOver, Task, TaskSpec,
     TaskState, TaskStatus, UpdateStatus, Version, task_spec,
 };
-use store_objects::{Id, IdSource, Orchestration, reserved, task};
+use store_objects::{Id, IdSource, Orchestration, task};
 
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MILLISECOND: Duration = Duration::from_millis(1);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::SystemTime;
 
 use proposer::testing::{Random, for_each_seed};
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::wire::TaskState::{Assigned, Complete, Failed, Rejected, Running};
 use store_objects::wire::node_status::State;
 use store_objects::wire::restart_policy::RestartCondition;

@@ -4,16 +4,16 @@ use std::collections::HashSet;
 use std::time::{Duration, SystemTime};
 
 use store_core::Read;
-use store_objects::notes::Note;
+use store_objects::internal::notes::Note;
 use store_objects::task::{is_wanted, state};
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::update_status::UpdateState;
 use store_objects::wire::{Service, Task, TaskState};
 use store_objects::{Id, Orchestration, defaults, task};
 
+use crate::internal::slot_key::{SlotKey, is_per_node};
+use crate::internal::task_times::{after, created, duration, reached, time};
 use crate::outdated::SpecCheck;
-use crate::slot_key::{SlotKey, is_per_node};
-use crate::task_times::{after, created, duration, reached, time};
 
 /// Message of a task whose node no longer suits it. Such a task has not ended by itself.
 pub const REJECTED_BY_ENFORCER: &str = "task rejected by constraint enforcer";

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::reserved;
+use crate::internal::reserved;
 use crate::wire::{Annotations, Task};
 
 /// A fact about a task.

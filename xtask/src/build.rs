@@ -30,7 +30,7 @@ fn command(metadata: &Metadata, crates: &[String]) -> Result<CommandLine> {
     Ok(command)
 }
 
-/// Builds the documentation of all crates. Unlike `cargo doc`, it shows the deprecated items, so that `compat` protects them.
+/// Builds the documentation of all crates.
 ///
 /// # Errors
 /// If rustdoc warns.
@@ -50,12 +50,7 @@ pub(crate) fn docs_command() -> Result<CommandLine> {
         CommandLine::parse("cargo doc --workspace --all-features --no-deps --lib --examples")?;
     Ok(doc
         .args(documented.flat_map(|binary| ["--bin", &binary.name]))
-        .env("RUSTDOCFLAGS", "-D warnings --cfg show_deprecated")
-        // Rustdoc reads a re-exported item from the compiled crate.
-        .env(
-            "RUSTC_WORKSPACE_WRAPPER",
-            root().join("xtask/show-deprecated.sh").to_string_lossy(),
-        ))
+        .env("RUSTDOCFLAGS", "-D warnings"))
 }
 
 #[cfg(test)]

@@ -86,8 +86,6 @@ enum Command {
         #[arg(long)]
         ci_passed: bool,
     },
-    /// Only record the interfaces that `ci compat` protects. `release` includes this step.
-    RecordRelease,
     /// Check rules about the source tree that the compiler does not check: layers, modules, docs.
     Tidy,
     /// Generate Rust code from the `.proto` files.
@@ -133,7 +131,6 @@ fn run(command: Command) -> Result<()> {
         } => bench::run(&crates, criterion),
         Command::Ci { steps } => ci::run(&steps),
         Command::Release { ci_passed } => release::run(ci_passed),
-        Command::RecordRelease => compat::record(),
         Command::Tidy => tidy::run(),
         Command::Codegen { check } => codegen::run(check),
         Command::Verify { what, options } => verify::run(what.as_ref(), &options),

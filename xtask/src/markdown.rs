@@ -49,6 +49,19 @@ pub(crate) fn first_rust(text: &str) -> Option<String> {
     Some(code.to_owned())
 }
 
+/// Returns the blocks of Rust that rustdoc compiles, with their hidden lines.
+pub(crate) fn doctests(text: &str) -> impl Iterator<Item = String> {
+    text.split("\n```rust").skip(1).filter_map(|block| {
+        let (options, code) = block.split_once("\n```")?.0.split_once('\n')?;
+        let is_compiled = !options.contains("ignore") && !options.contains("compile_fail");
+        let shown = code.lines().map(|line| match line.trim_start() {
+            "#" => "",
+            line => line.strip_prefix("# ").unwrap_or(line),
+        });
+        is_compiled.then(|| shown.flat_map(|line| [line, "\n"]).collect())
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -65,6 +78,13 @@ $ cargo run --release --bin statectl
 cargo test --workspace
 ```
 ";
+
+    #[test]
+    fn a_doctest_has_its_hidden_lines() {
+        let page =
+            "A\n```rust,no_run\n# use a;\n#\n#[b]\n```\n```rust,ignore\nc\n```\n```sh\nd\n```\n";
+        assert_eq!(doctests(page).collect::<Vec<_>>(), ["use a;\n\n#[b]\n"]);
+    }
 
     #[test]
     fn the_first_command_in_a_code_block_is_found() {

@@ -32,7 +32,6 @@ pub(crate) fn run(has_passed_ci: bool) -> Result<()> {
     let not_run = check(&start, has_passed_ci).context("nothing was released")?;
 
     let steps = || {
-        compat::record()?;
         record_data(version)?;
         write(CHANGELOG, &changelog)?;
         let title = format!("Release {version}");

@@ -167,7 +167,7 @@ pub(crate) struct Package {
     pub(crate) source: Option<String>,
     /// `None` unless the manifest restricts publishing.
     pub(crate) publish: Option<Vec<String>>,
-    manifest_path: PathBuf,
+    pub(crate) manifest_path: PathBuf,
     /// The dependencies declared in the manifest.
     pub(crate) dependencies: Vec<Dependency>,
     pub(crate) targets: Vec<Target>,

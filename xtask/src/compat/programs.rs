@@ -1,4 +1,4 @@
-//! Compiles the examples of a release with the crates of the working tree.
+//! Compiles the examples of a release, and the code in its guides, with the crates of the working tree.
 //!
 //! A generated workspace has one package per published crate, with the examples and dependencies that the release declared.
 
@@ -11,24 +11,28 @@ use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{LastRelease, Upgrading};
+use super::{ADVICE, Upgrading};
 use crate::command_line::CommandLine;
+use crate::markdown;
 use crate::workspace::{Kind, Metadata, Package, root};
 
 /// Checks the programs of a release. Nothing is linked or run. An error passes if it marks an item that has an upgrade step.
-pub(super) fn check(release: &LastRelease, today: &Metadata, upgrading: &Upgrading) -> Result<()> {
-    let dir = today.target_directory.join("compat");
-    if dir.exists() {
-        fs::remove_dir_all(&dir)?;
-    }
+pub(super) fn check(
+    released: &Path,
+    workspace: &Path,
+    today: &Metadata,
+    upgrading: &Upgrading,
+) -> Result<()> {
     let cargo = CommandLine::parse(
         "cargo check --workspace --all-targets --all-features --keep-going --message-format json",
     )?;
-    let released = unpack(release, &dir.join(format!("{:.7}", release.commit)))?;
-    let workspace = dir.join("programs");
-    for package in released.iter().filter(|package| package.publish.is_none()) {
-        let text = dependencies(package, today)? + &programs(package, today)?;
-        write_package(&workspace, &format!("released-{}", package.name), &text)?;
+    for package in packages(released)?.iter().filter(|it| it.publish.is_none()) {
+        let dir = workspace.join(format!("released-{}", package.name));
+        write_package(
+            &dir,
+            &(dependencies(package, today)? + &programs(package, today)?),
+        )?;
+        write_pages(package, &dir.join("examples"))?;
     }
     // Empty packages enable the same features of dependencies as today's workspace, so cargo reuses what clippy has built.
     for package in today.members() {
@@ -37,7 +41,7 @@ pub(super) fn check(release: &LastRelease, today: &Metadata, upgrading: &Upgradi
             "[lib]\nproc-macro = {is_macro}\n{}",
             dependencies(package, today)?
         );
-        write_package(&workspace, &format!("features-{}", package.name), &text)?;
+        write_package(&workspace.join(format!("features-{}", package.name)), &text)?;
     }
     let manifest = workspace.join("Cargo.toml");
     // The same profiles, for the same reason. They are the last tables of the manifest.
@@ -72,7 +76,7 @@ pub(super) fn check(release: &LastRelease, today: &Metadata, upgrading: &Upgradi
         .collect();
     ensure!(
         broken.is_empty(),
-        "{broken}examples of the last release do not compile; see \"Compatibility\" in docs/CONTRIBUTING.md"
+        "{broken}examples of the last release do not compile; {ADVICE}"
     );
     Ok(())
 }
@@ -89,14 +93,13 @@ fn marked_code(diagnostic: &Value) -> Option<String> {
     Some(before_end.skip(column("highlight_start")?).collect())
 }
 
-/// Writes the files of a release to `dir`, and returns its packages.
-fn unpack(release: &LastRelease, dir: &Path) -> Result<Vec<Package>> {
+/// Returns the packages of the workspace in `dir`.
+fn packages(dir: &Path) -> Result<Vec<Package>> {
     #[derive(Deserialize)]
     struct Members {
         packages: Vec<Package>,
     }
 
-    release.unpack(dir)?;
     let json = CommandLine::parse("cargo metadata --format-version 1 --no-deps --manifest-path")?
         .paths([dir.join("Cargo.toml")])
         .output()?;
@@ -164,6 +167,26 @@ fn programs(package: &Package, today: &Metadata) -> Result<String> {
     Ok(text)
 }
 
+/// Writes each tested block of Rust in the README and the guides of `package` as a program.
+fn write_pages(package: &Package, dir: &Path) -> Result<()> {
+    let home = package.manifest_path.with_file_name("");
+    let guides = fs::read_dir(home.join("guides")).into_iter().flatten();
+    let mut pages = guides
+        .map(|it| Ok(it?.path()))
+        .collect::<Result<Vec<_>>>()?;
+    pages.push(home.join("README.md"));
+    fs::create_dir_all(dir)?;
+    for page in pages {
+        let name = page.file_stem().unwrap_or_default().display();
+        for (number, code) in markdown::doctests(&fs::read_to_string(&page)?).enumerate() {
+            // The closure lets a block use `?`, as rustdoc does.
+            let program = format!("fn main() {{ let _ = || {{\n{code}}}; }}\n");
+            fs::write(dir.join(format!("{name}_{number}.rs")), program)?;
+        }
+    }
+    Ok(())
+}
+
 /// Returns the `path` line of a dependency on a member of today's workspace.
 fn path_of(name: &str, today: &Metadata) -> Option<String> {
     let member = today.members().find(|member| member.name == name)?;
@@ -171,8 +194,8 @@ fn path_of(name: &str, today: &Metadata) -> Option<String> {
 }
 
 /// Writes a package with an empty library. Warnings are allowed.
-fn write_package(workspace: &Path, name: &str, tables: &str) -> Result<()> {
-    let dir = workspace.join(name);
+fn write_package(dir: &Path, tables: &str) -> Result<()> {
+    let name = dir.file_name().unwrap_or_default().display();
     fs::create_dir_all(dir.join("src"))?;
     // An old time, so that cargo does not take the file for changed.
     fs::File::create(dir.join("src/lib.rs"))?.set_modified(std::time::UNIX_EPOCH)?;

@@ -8,7 +8,6 @@ use anyhow::Result;
 use crate::workspace::root;
 
 /// The words within the code of that section, in the newest entry of the changelog.
-#[derive(Default)]
 pub(super) struct Upgrading(BTreeSet<String>);
 
 impl Upgrading {
@@ -18,7 +17,7 @@ impl Upgrading {
         )?))
     }
 
-    pub(super) fn parse(changelog: &str) -> Self {
+    fn parse(changelog: &str) -> Self {
         let newest = changelog.split("\n## ").nth(1).unwrap_or_default();
         let section = newest
             .split("\n### ")
@@ -33,7 +32,7 @@ impl Upgrading {
     }
 }
 
-fn words(code: &str) -> impl Iterator<Item = &str> {
+pub(super) fn words(code: &str) -> impl Iterator<Item = &str> {
     let parts =
         code.split(|letter: char| !letter.is_alphanumeric() && letter != '_' && letter != '-');
     parts.filter(|word| !word.is_empty())

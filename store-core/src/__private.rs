@@ -4,7 +4,7 @@ pub mod inheritance;
 pub mod targets;
 
 pub use crate::object::TypeVisitor;
-pub use crate::object::key::{KeyPart, UnsizedKeyPart};
 #[cfg(feature = "derive")]
-pub use crate::object::messagepack;
-pub use crate::object::point_in_time::PointInTime;
+pub use crate::object::codec::messagepack;
+pub use crate::object::key::point_in_time::PointInTime;
+pub use crate::object::key::{KeyPart, UnsizedKeyPart};

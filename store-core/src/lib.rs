@@ -115,17 +115,17 @@ pub use commit::timer::Operation;
 pub use commit::write::WriteTx;
 pub use engine::{Table, TableMemory};
 pub use object::Object;
+#[cfg(feature = "derive")]
+pub use object::codec::stowed::{StowError, Stowed};
 pub use object::error::{
     CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError,
 };
 pub use object::index::Index;
 pub use object::key::{KEY_BYTES_MAX, Key, KeyBuf};
-pub use object::limited::Limited;
 pub use object::meta::Meta;
 pub use object::query::Query;
+pub use object::query::limited::Limited;
 pub use object::reference::ReferenceError;
-#[cfg(feature = "derive")]
-pub use object::stowed::{StowError, Stowed};
 pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, RestoreError, Version};
 pub use saved::check::{BackupReport, check_backup};
 pub use saved::digest::Digest;

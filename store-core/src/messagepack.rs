@@ -14,4 +14,4 @@
 
 pub mod readable;
 
-pub use crate::object::messagepack::{check, decode, encode, encoded_len};
+pub use crate::object::codec::messagepack::{check, decode, encode, encoded_len};

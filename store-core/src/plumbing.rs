@@ -1,10 +1,10 @@
 //! Items that most programs never name: methods return them, or they serve tables and keys that are written by hand.
 
 pub use crate::engine::{IndexMemory, TableDef};
+pub use crate::object::codec::measurement::Measurement;
 pub use crate::object::compound::{AsKey, CompoundKey, FirstPart, Within};
 pub use crate::object::index::{Indexes, Keys};
 pub use crate::object::key::PrefixKey;
-pub use crate::object::measurement::Measurement;
 pub use crate::object::reference::{References, RefersTo};
 pub use crate::object::topic::Topic;
 pub use crate::schema::AnyObject;

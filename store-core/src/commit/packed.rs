@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use proposer::{DecodeError, Payload as _};
 
-use crate::object::purpose::meets_stowed;
+use crate::object::codec::purpose::meets_stowed;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};

@@ -2,8 +2,8 @@
 
 use crate::commit::write::{Size, WriteTx};
 use crate::object::error::DeleteError;
-use crate::object::limited::Limited;
 use crate::object::query::Query;
+use crate::object::query::limited::Limited;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::schema::row::Row;

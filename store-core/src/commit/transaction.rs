@@ -12,7 +12,7 @@ use crate::commit::store_state::{Locked, StoreState};
 use crate::commit::timer::{Operation, Timer};
 use crate::commit::write::WriteTx;
 use crate::commit::writer_lock::WriterGuard;
-use crate::object::kept;
+use crate::object::codec::kept;
 use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::wait::pending::Pending;

@@ -5,8 +5,8 @@
 
 use std::cmp::Ordering;
 
+use crate::object::key::key_range::KeyRange;
 use crate::object::key::{KeyBuf, common_prefix_len};
-use crate::object::key_range::KeyRange;
 
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{FullKeys, node};

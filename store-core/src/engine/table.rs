@@ -24,8 +24,8 @@ use proposer::Version;
 
 use crate::object::Object;
 use crate::object::error::{CreateError, DeleteError, UpdateError};
+use crate::object::key::key_set::{KeySet, with_key_sets};
 use crate::object::key::{Key as _, KeyBuf};
-use crate::object::key_set::{KeySet, with_key_sets};
 
 use super::btree::tree::{Addition, FullKeys};
 use super::memory::{Slots, TableVersion, Tree, VersionHandle};

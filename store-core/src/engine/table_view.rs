@@ -4,8 +4,8 @@
 
 use std::any::Any;
 
-use crate::object::candidate::{Candidate, Catalog};
-use crate::object::key_range::KeyRange;
+use crate::object::key::key_range::KeyRange;
+use crate::object::query::candidate::{Candidate, Catalog};
 
 use super::btree::scan::{Run, Scan};
 use super::btree::tree::{FullKeys, node};

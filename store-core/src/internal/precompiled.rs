@@ -8,7 +8,7 @@ use std::error::Error;
 
 use proposer::{DecodeError, Loopback};
 
-use crate::object::messagepack;
+use crate::object::codec::messagepack;
 use crate::plumbing::Indexes;
 use crate::{Index, Meta, Object, Read as _, Store, Watch, schema};
 

@@ -5,8 +5,8 @@ use std::marker::PhantomData;
 use std::ops::RangeBounds;
 
 use crate::object::index::Index;
+use crate::object::key::key_range::KeyRange;
 use crate::object::key::{Key, KeyBuf, PrefixKey};
-use crate::object::key_range::KeyRange;
 use crate::object::query::Query;
 
 /// A compound key: a tuple of up to eight keys.

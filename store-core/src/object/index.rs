@@ -10,11 +10,11 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use crate::object::key::key_range::KeyRange;
+use crate::object::key::key_set::{KeySet, with_key_sets};
+use crate::object::key::order::Order;
 use crate::object::key::{Key, KeyBuf, PrefixKey};
-use crate::object::key_range::KeyRange;
-use crate::object::key_set::{KeySet, with_key_sets};
 use crate::object::key_text;
-use crate::object::order::Order;
 use crate::object::query::Query;
 
 /// An index that finds objects of type `O` by keys of type `K`.

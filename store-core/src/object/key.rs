@@ -9,11 +9,18 @@
 //! `None` is a 0, and `Some` a 1 before its value. `Reverse` inverts every bit of its value. A time is its seconds, then its nanoseconds.
 //! `std_keys.rs` has addresses, characters and further integers, and `crate_keys.rs` the types of other crates.
 
+mod crate_keys;
+pub(crate) mod key_range;
+pub(crate) mod key_set;
+pub(crate) mod order;
+pub(crate) mod point_in_time;
+mod std_keys;
+
 use std::cmp::Reverse;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use crate::object::order;
+use crate::object::key::order;
 
 /// Maximum length of an encoded key, in bytes. Longer keys are rejected with an error.
 ///

@@ -1,42 +1,18 @@
-//! Objects: the values in tables.
+//! Objects: the values in tables, with their [keys](key), the [queries](query) on them, and their [encoding](codec).
 
-pub(crate) mod candidate;
 pub(crate) mod caught;
+pub(crate) mod codec;
 pub(crate) mod compound;
-pub(crate) mod condition;
-#[cfg(feature = "derive")]
-mod content_hash;
-mod crate_keys;
 pub(crate) mod error;
 pub(crate) mod fnv;
-pub(crate) mod fragile;
 pub(crate) mod index;
-pub(crate) mod kept;
 pub(crate) mod key;
-pub(crate) mod key_range;
-pub(crate) mod key_set;
-pub(crate) mod limited;
-pub(crate) mod lookup;
-pub(crate) mod measurement;
-#[cfg(feature = "derive")]
-pub mod messagepack;
 pub(crate) mod meta;
 pub(crate) mod nesting;
-pub(crate) mod order;
-#[cfg(feature = "derive")]
-mod plain;
-pub(crate) mod plan;
-pub(crate) mod point_in_time;
-pub(crate) mod primary_key;
-pub(crate) mod purpose;
 pub(crate) mod query;
-pub(crate) mod ranges;
 pub(crate) mod reference;
-mod std_keys;
 #[cfg(feature = "derive")]
 mod stored_field;
-#[cfg(feature = "derive")]
-pub(crate) mod stowed;
 pub(crate) mod topic;
 
 use std::any::Any;
@@ -45,10 +21,10 @@ use std::fmt;
 
 use proposer::DecodeError;
 
+use crate::object::codec::measurement::Measurement;
 use crate::object::error::RuleError;
 use crate::object::index::Indexes;
 use crate::object::key::Key;
-use crate::object::measurement::Measurement;
 use crate::object::meta::Meta;
 use crate::object::reference::References;
 

@@ -3,15 +3,23 @@
 //! An [`Index`](crate::Index) creates simple queries. *And*, *or*, *not* and filters combine them. The first operand of an *and*
 //! that has a range determines its order, and the smallest one its cost.
 
+pub(crate) mod candidate;
+pub(crate) mod condition;
+pub(crate) mod limited;
+pub(crate) mod lookup;
+pub(crate) mod plan;
+pub(crate) mod primary_key;
+pub(crate) mod ranges;
+
 use std::any::Any;
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use crate::object::candidate::Catalog;
-use crate::object::condition::{Condition, Filter};
-use crate::object::key_range::KeyRange;
-use crate::object::plan::{Operator, Plan};
+use crate::object::key::key_range::KeyRange;
+use crate::object::query::candidate::Catalog;
+use crate::object::query::condition::{Condition, Filter};
+use crate::object::query::plan::{Operator, Plan};
 
 /// Selects objects of kind `O`, and their order. Each [`Index`](crate::Index) makes queries, and reads and watches take them.
 ///

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use crate::engine::Share;
+use crate::object::codec::purpose::{self, Purpose};
 use crate::object::fnv;
 use crate::object::key::KeyBuf;
-use crate::object::purpose::{self, Purpose};
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
 use crate::schema::{Schema, kind_of};

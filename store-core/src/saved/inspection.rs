@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::object::{distance, purpose};
+use crate::object::codec::purpose;
+use crate::object::distance;
 use crate::schema::codec::Record;
 use crate::schema::{Schema, kind_of};
 

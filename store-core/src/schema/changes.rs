@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use proposer::{DecodeError, Payload};
 
-use crate::object::kept::{self, KEPT_BYTES_MAX};
+use crate::object::codec::kept::{self, KEPT_BYTES_MAX};
 use crate::schema::event::Event;
 use crate::schema::growth::Growth;
 use crate::schema::originals::Original;

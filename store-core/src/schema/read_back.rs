@@ -15,9 +15,10 @@ use std::{mem, slice};
 use proposer::DecodeError;
 
 use crate::object::caught::caught;
+use crate::object::codec::kept;
+use crate::object::codec::measurement::Measurement;
 use crate::object::error::{RuleError, Unreadable};
-use crate::object::measurement::Measurement;
-use crate::object::{ROUND_TRIP_CHANGES_MAX, distance, kept, with_buffer};
+use crate::object::{ROUND_TRIP_CHANGES_MAX, distance, with_buffer};
 use crate::schema::event::Event;
 use crate::schema::{Schema, kind_of};
 

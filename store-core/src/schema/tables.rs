@@ -9,7 +9,7 @@ use proposer::Version;
 use crate::engine::Table;
 use crate::object::caught::indexing;
 use crate::object::key::KeyBuf;
-use crate::object::key_range::KeyRange;
+use crate::object::key::key_range::KeyRange;
 use crate::object::{Object, key_text};
 use crate::schema::deletion_plan::DeletionPlan;
 use crate::schema::event::Event;

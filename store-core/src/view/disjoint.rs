@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use crate::object::key_range::KeyRange;
+use crate::object::key::key_range::KeyRange;
 use crate::view::range_scan::RangeScan;
 
 /// The end of a range (exclusive); `None` means up to the last key.

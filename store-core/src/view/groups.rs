@@ -7,8 +7,8 @@ use std::ops::{Range, RangeBounds};
 use crate::engine::Table;
 use crate::object::Object;
 use crate::object::index::Index;
+use crate::object::key::key_range::KeyRange;
 use crate::object::key::{Key, KeyBuf};
-use crate::object::key_range::KeyRange;
 use crate::view::work::QueryWork;
 
 /// Iterator over the distinct keys `G` of an index with the keys `K`, each with its count. Returned by [`Read::groups`](crate::Read::groups)

@@ -19,9 +19,9 @@ use crc32fast::Hasher;
 
 use crate::object::Object;
 use crate::object::key::KEY_BYTES_MAX;
-use crate::object::key_range::KeyRange;
-use crate::object::plan::Plan;
+use crate::object::key::key_range::KeyRange;
 use crate::object::query::Query;
+use crate::object::query::plan::Plan;
 use crate::view::cursor::Place;
 use crate::view::page_start::PageStart;
 use crate::view::pagination::PageError;

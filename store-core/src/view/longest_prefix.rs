@@ -3,8 +3,8 @@
 use crate::engine::{Table, TableView};
 use crate::object::Object;
 use crate::object::index::Index;
+use crate::object::key::key_range::KeyRange;
 use crate::object::key::{KeyBuf, PrefixKey, common_prefix_len};
-use crate::object::key_range::KeyRange;
 use crate::object::query::Query;
 use crate::view::rows::Rows;
 

@@ -6,7 +6,7 @@ use std::iter::FusedIterator;
 use std::sync::Arc;
 
 use crate::engine::{BATCH, read_ahead};
-use crate::object::limited::Limited;
+use crate::object::query::limited::Limited;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::view::read::Read as _;

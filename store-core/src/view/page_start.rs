@@ -5,9 +5,9 @@
 
 use crate::engine::Table;
 use crate::object::Object;
+use crate::object::key::key_range::KeyRange;
+use crate::object::key::order::Order;
 use crate::object::key::{Key as _, KeyBuf};
-use crate::object::key_range::KeyRange;
-use crate::object::order::Order;
 use crate::view::cursor::Place;
 use crate::view::pagination::PageError;
 

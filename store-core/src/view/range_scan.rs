@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::engine::{FEW_KEYS_MAX, Run, TableView};
-use crate::object::candidate::Candidate;
-use crate::object::condition::Condition;
 use crate::object::key::KeyBuf;
-use crate::object::key_range::KeyRange;
-use crate::object::lookup::{Guard, Guards};
-use crate::object::ranges::Span;
+use crate::object::key::key_range::KeyRange;
+use crate::object::query::candidate::Candidate;
+use crate::object::query::condition::Condition;
+use crate::object::query::lookup::{Guard, Guards};
+use crate::object::query::ranges::Span;
 
 /// Reads one range of one index, and checks the further operands on each object.
 pub(super) struct RangeScan {

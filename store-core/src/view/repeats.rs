@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use crate::object::candidate::Candidate;
+use crate::object::query::candidate::Candidate;
 use crate::view::scan_plan::ScanPlan;
 
 /// How a pass knows that an earlier scan finds an object.

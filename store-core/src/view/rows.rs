@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::engine::{BATCH, Run, Table, TableView};
 use crate::object::Object;
-use crate::object::limited::Limited;
+use crate::object::query::limited::Limited;
 use crate::view::repeats::Repeats;
 use crate::view::scan_plan::ScanPlan;
 use crate::view::walk::{Pass, Piece, Walk};

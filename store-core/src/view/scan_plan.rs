@@ -9,13 +9,13 @@ use smallvec::SmallVec;
 
 use crate::engine::{Table, TableView};
 use crate::object::Object;
-use crate::object::candidate::Candidate;
-use crate::object::condition::{Condition, Filter, Preparation};
 use crate::object::key::KeyBuf;
-use crate::object::key_range::KeyRange;
-use crate::object::lookup::Lookup;
-use crate::object::plan::Plan;
+use crate::object::key::key_range::KeyRange;
 use crate::object::query::Query;
+use crate::object::query::candidate::Candidate;
+use crate::object::query::condition::{Condition, Filter, Preparation};
+use crate::object::query::lookup::Lookup;
+use crate::object::query::plan::Plan;
 use crate::view::disjoint::disjoint;
 use crate::view::range_scan::RangeScan;
 

@@ -13,8 +13,8 @@
 //! operand would reject. So the order and the places of a scan stay the same.
 
 use crate::engine::{Intersection, OrderedRange, Run, TableView};
-use crate::object::condition::Condition;
-use crate::object::key_range::KeyRange;
+use crate::object::key::key_range::KeyRange;
+use crate::object::query::condition::Condition;
 use crate::view::scan_plan::ScanPlan;
 use crate::view::shortlist::{Cover, Shortlist};
 use crate::view::work::QueryWork;

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use crate::engine::{BATCH, TableView};
-use crate::object::key_range::KeyRange;
-use crate::object::ranges::RangeSet;
+use crate::object::key::key_range::KeyRange;
+use crate::object::query::ranges::RangeSet;
 use crate::view::scan_plan::ScanPlan;
 use crate::view::work::QueryWork;
 

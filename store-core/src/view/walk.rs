@@ -7,8 +7,8 @@ use std::any::Any;
 use std::vec;
 
 use crate::engine::{Intersection, Meeting, Run, Scan, TableView};
-use crate::object::candidate::Candidate;
-use crate::object::key_range::KeyRange;
+use crate::object::key::key_range::KeyRange;
+use crate::object::query::candidate::Candidate;
 use crate::view::range_scan::FirstKeys;
 use crate::view::repeats::Repeats;
 use crate::view::scan_plan::ScanPlan;

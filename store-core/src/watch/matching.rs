@@ -3,8 +3,8 @@
 //! The log does not store the old object of an update, and on a full disk it stores only the key of a deleted object. The primary key
 //! is always known, and it never changes.
 
-use crate::object::candidate::Candidate;
-use crate::object::condition::Condition;
+use crate::object::query::candidate::Candidate;
+use crate::object::query::condition::Condition;
 
 /// An answer in three-valued logic. *And* is the minimum, and *or* is the maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -14,8 +14,8 @@ use std::sync::{Arc, OnceLock};
 
 use watch_queue::{Options, Queue, Subscriber, TopicSet};
 
-use crate::object::condition::Condition;
 use crate::object::query::Query;
+use crate::object::query::condition::Condition;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::kind::Kind;

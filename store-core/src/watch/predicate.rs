@@ -8,9 +8,9 @@ use std::sync::{Arc, OnceLock};
 
 use smallvec::SmallVec;
 
-use crate::object::candidate::{Candidate, Catalog, Second};
-use crate::object::condition::Condition;
-use crate::object::lookup::{Guards, Lookup};
+use crate::object::query::candidate::{Candidate, Catalog, Second};
+use crate::object::query::condition::Condition;
+use crate::object::query::lookup::{Guards, Lookup};
 use crate::schema::event::Event;
 use crate::schema::kind::Kind;
 use crate::schema::{AnyObject as _, Schema};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::object::candidate::{Candidate, Catalog};
-use crate::object::condition::Condition;
+use crate::object::query::candidate::{Candidate, Catalog};
+use crate::object::query::condition::Condition;
 use crate::schema::event::Change;
 use crate::watch::matching::Match;
 

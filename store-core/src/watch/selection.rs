@@ -8,9 +8,9 @@ use std::collections::VecDeque;
 
 use watch_queue::{KeyCondition, Selector};
 
-use crate::object::candidate::Catalog;
-use crate::object::key_range::KeyRange;
-use crate::object::plan::Plan;
+use crate::object::key::key_range::KeyRange;
+use crate::object::query::candidate::Catalog;
+use crate::object::query::plan::Plan;
 use crate::object::topic::{Topic, dimension_of};
 
 /// An *and* of *or*s needs a selector for each combination of their operands. It gets at most this many, or as many as its largest *or*

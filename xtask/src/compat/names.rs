@@ -23,7 +23,10 @@ const NO_MANUAL: [&str; 4] = [
 /// Checks the release whose files are in `released`.
 pub(super) fn check(release: &LastRelease, released: &Path, upgrading: &Upgrading) -> Result<()> {
     let listing = format!("git ls-tree -r --name-only {}", release.commit);
-    let (before, today) = (manual(released, &listing)?, manual(&root(), "git ls-files")?);
+    let (before, today) = (
+        manual(released, &listing)?,
+        manual(&root(), "git ls-files")?,
+    );
     let today: BTreeSet<_> = today.iter().flat_map(|page| words(page)).collect();
     let shown: BTreeSet<_> = before.iter().flat_map(|page| names(page)).collect();
     let is_gone = |name: &&str| !today.contains(name) && !upgrading.names(name);

@@ -3,7 +3,7 @@
 use crate::engine::btree::check::check_tree;
 use crate::engine::table_view::{Share, TableView};
 use crate::object::Object;
-use crate::object::key_set::KeySet;
+use crate::object::key::key_set::KeySet;
 
 use super::Table;
 

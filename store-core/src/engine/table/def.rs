@@ -5,10 +5,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::object::Object;
-use crate::object::candidate::Catalog;
 use crate::object::index::{IndexDef, Indexes};
 use crate::object::key::KEY_BYTES_MAX;
-use crate::object::key_set::KeySet;
+use crate::object::key::key_set::KeySet;
+use crate::object::query::candidate::Catalog;
 use crate::object::query::typed;
 use crate::object::reference::{Reference, References};
 

@@ -7,7 +7,7 @@ use crate::engine::table_view::PRIMARY_PREFIX_MIN;
 use crate::object::Object;
 use crate::object::index::IndexDef;
 use crate::object::key::KeyBuf;
-use crate::object::key_set::KeySet;
+use crate::object::key::key_set::KeySet;
 
 use super::def::TableDef;
 

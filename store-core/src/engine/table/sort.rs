@@ -7,8 +7,8 @@ use crate::engine::btree::sorted_keys::SortedKeys;
 use crate::engine::read_ahead::{Part, of_object};
 use crate::object::error::CreateError;
 use crate::object::index::IndexDef;
+use crate::object::key::key_set::KeySet;
 use crate::object::key::{KEY_BYTES_MAX, Key as _, KeyBuf};
-use crate::object::key_set::KeySet;
 use crate::object::{Object, key_text};
 
 use super::full_keys::{FEW_KEYS_MAX, min_prefix_len};

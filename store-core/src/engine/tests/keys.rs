@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::engine::Table;
-use crate::object::key_set::{CACHED_BYTES_MAX, with_key_sets};
+use crate::object::key::key_set::{CACHED_BYTES_MAX, with_key_sets};
 
 use super::table::{Thing, thing};
 

@@ -14,7 +14,8 @@ use proposer::{
 
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
-use crate::object::{distance, purpose, with_buffer};
+use crate::object::codec::purpose;
+use crate::object::{distance, with_buffer};
 use crate::saved::inspection::{DroppedFields, FirstBackup, Inspection, counts, lock};
 use crate::schema::changes::Changes;
 use crate::schema::codec::{self, Record};

@@ -11,8 +11,9 @@ use serde::ser::{
     SerializeTupleStruct, SerializeTupleVariant, Serializer,
 };
 
-use crate::object::messagepack::hash_order::List;
-use crate::object::{fnv, purpose};
+use crate::object::codec::messagepack::hash_order::List;
+use crate::object::codec::purpose;
+use crate::object::fnv;
 
 type Hashed<T = u128> = Result<T, Error>;
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use smallvec::SmallVec;
 
 use crate::object::key::KeyBuf;
-use crate::object::key_range::KeyRange;
+use crate::object::key::key_range::KeyRange;
 
 /// A [`KeyRange`] that borrows its bounds.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]

@@ -38,7 +38,7 @@ pub(crate) enum Purpose {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Context {
+pub(in crate::object) struct Context {
     purpose: Purpose,
     /// The levels of the stowed values that are open.
     levels: usize,
@@ -51,11 +51,11 @@ thread_local! {
     static IS_FOUND: Cell<bool> = const { Cell::new(false) };
 }
 
-pub(super) fn current() -> Purpose {
+pub(in crate::object) fn current() -> Purpose {
     CONTEXT.get().purpose
 }
 
-pub(super) fn is_within_stowed() -> bool {
+pub(in crate::object) fn is_within_stowed() -> bool {
     CONTEXT.get().levels > 0
 }
 
@@ -82,7 +82,7 @@ pub fn comparing<R>(work: impl FnOnce() -> R) -> R {
 
 /// Runs one of the store's own serializers.
 #[inline]
-pub(super) fn storing<R>(work: impl FnOnce() -> R) -> R {
+pub(in crate::object) fn storing<R>(work: impl FnOnce() -> R) -> R {
     let purpose = match current() {
         Purpose::Foreign | Purpose::Decoding => Purpose::Storing,
         kept => kept,
@@ -101,7 +101,7 @@ pub(crate) fn renewing(encode: impl FnOnce()) -> Result<bool, DecodeError> {
 }
 
 /// Notes the result for one value. The encoder goes on after an error, because [`Object::encode`](crate::Object::encode) cannot fail.
-pub(super) fn report(has_changed: Result<bool, DecodeError>) {
+pub(in crate::object) fn report(has_changed: Result<bool, DecodeError>) {
     HAS_CHANGED.with_borrow_mut(|all| {
         if let Ok(earlier) = *all {
             *all = has_changed.map(|own| earlier || own);
@@ -116,7 +116,7 @@ pub(crate) fn meets_stowed(encode: impl FnOnce()) -> bool {
     IS_FOUND.get()
 }
 
-pub(super) fn report_found() {
+pub(in crate::object) fn report_found() {
     IS_FOUND.set(true);
 }
 
@@ -131,7 +131,7 @@ impl Context {
     ///
     /// # Errors
     /// If it is too deep together with the values around it. Each has only a limit of its own, so a chain could overflow any stack.
-    pub(super) fn within(bytes: &[u8]) -> Result<Self, DecodeError> {
+    pub(in crate::object) fn within(bytes: &[u8]) -> Result<Self, DecodeError> {
         let Self { purpose, levels } = CONTEXT.get();
         let levels = levels + depth_of(bytes);
         if levels > DEPTH_MAX {
@@ -142,7 +142,7 @@ impl Context {
     }
 
     #[inline]
-    pub(super) fn run<R>(self, work: impl FnOnce() -> R) -> R {
+    pub(in crate::object) fn run<R>(self, work: impl FnOnce() -> R) -> R {
         /// Also works after a panic of the program's serializer.
         struct Restore(Context);
 

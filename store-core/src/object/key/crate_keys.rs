@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
+use crate::object::key::std_keys::encoded_as;
 use crate::object::key::{Key, KeyBuf, PrefixKey};
-use crate::object::std_keys::encoded_as;
 
 impl Key for Bytes {
     fn encode(&self, out: &mut KeyBuf) {

@@ -13,10 +13,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::object::caught::caught;
+use crate::object::codec::fragile::Fragile;
+use crate::object::codec::messagepack::{decode, encode_sorted, with_stack_for};
+use crate::object::codec::purpose::{self, Purpose};
 use crate::object::error::WriteError;
-use crate::object::fragile::Fragile;
-use crate::object::messagepack::{decode, encode_sorted, with_stack_for};
-use crate::object::purpose::{self, Purpose};
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
 
 /// A field that holds a `T` as its encoding, which takes a fraction of the memory of a large struct.

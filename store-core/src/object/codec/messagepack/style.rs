@@ -9,7 +9,7 @@ use serde::ser::{
 
 use super::flattened;
 use super::hash_order::List;
-use crate::object::fragile::Fragile;
+use crate::object::codec::fragile::Fragile;
 use crate::object::nesting::DEPTH_MAX;
 
 /// Maximum number of levels in a shallow style. `serde_json` reads no more. A style takes more stack than the plain encoder, so a deeper

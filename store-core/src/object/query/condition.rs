@@ -7,10 +7,10 @@ use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::vec;
 
-use crate::object::candidate::{Candidate, Catalog};
-use crate::object::lookup::{Guard, Guards, Lookup};
-use crate::object::plan::Plan;
-use crate::object::ranges::{RangeSet, Span};
+use crate::object::query::candidate::{Candidate, Catalog};
+use crate::object::query::lookup::{Guard, Guards, Lookup};
+use crate::object::query::plan::Plan;
+use crate::object::query::ranges::{RangeSet, Span};
 
 /// An *or* with up to this many operands checks them one by one. The ranges of one index are one operand.
 const FEW_OPERANDS_MAX: usize = 4;

@@ -1,6 +1,6 @@
 //! What one pass over an object tells about its encoding, so that a write needs no further pass to find it out.
 
-use crate::object::fragile::Fragile;
+use crate::object::codec::fragile::Fragile;
 
 /// The result of [`Object::measure_encoding`](crate::Object::measure_encoding). The default value tells nothing.
 #[derive(Clone, Copy, Debug, Default)]

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use smallvec::SmallVec;
 
-use crate::object::key_set::{KeySet, KeySets};
+use crate::object::key::key_set::{KeySet, KeySets};
 
 /// The indexes of a table of any type. An index is named by its position, and the primary key by `None`.
 pub(crate) trait Catalog {
@@ -23,7 +23,7 @@ pub(crate) trait Catalog {
 /// Computes the keys of an object once for each index, however many operands ask for them.
 pub(crate) struct Candidate<'a> {
     pub(crate) catalog: &'a dyn Catalog,
-    pub(super) object: &'a dyn Any,
+    pub(in crate::object) object: &'a dyn Any,
     /// The first set has the keys so far. A filter needs none.
     sets: Option<KeySets>,
     known: KnownKeys,

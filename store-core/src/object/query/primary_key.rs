@@ -4,9 +4,9 @@ use std::ops::RangeBounds;
 
 use crate::object::Object;
 use crate::object::key::PrefixKey;
-use crate::object::key_range::KeyRange;
-use crate::object::plan::Plan;
+use crate::object::key::key_range::KeyRange;
 use crate::object::query::Query;
+use crate::object::query::plan::Plan;
 
 impl<O: Object> Query<O> {
     /// Finds the object with this primary key.

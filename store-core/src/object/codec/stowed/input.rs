@@ -9,14 +9,14 @@ use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use crate::object::messagepack::extension::TYPE;
+use crate::object::codec::messagepack::extension::TYPE;
 use crate::object::nesting::READABLE;
 
 const EXPECTED: &str = "a stowed value";
 
 /// An encoded value, and the form in which it has arrived.
 pub(super) enum Input {
-    /// As an [`Extension`](crate::object::messagepack::extension::Extension).
+    /// As an [`Extension`](crate::object::codec::messagepack::extension::Extension).
     Stowed(Arc<[u8]>),
     /// Like a plain field.
     Plain(Arc<[u8]>),

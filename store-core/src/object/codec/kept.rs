@@ -24,8 +24,8 @@ use std::marker::PhantomData;
 use std::ops::Range;
 use std::sync::{Arc, MutexGuard, Weak};
 
+use crate::object::codec::measurement::Measurement;
 use crate::object::error::RuleError;
-use crate::object::measurement::Measurement;
 use crate::object::{BUFFER_BYTES_MAX, Object};
 
 /// Above this size, the cache begins again, so that it does not hold a copy of a large transaction.

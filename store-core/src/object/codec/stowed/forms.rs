@@ -9,10 +9,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
 use super::input::{self, Input};
 use super::{Content, Stowed, read};
 use crate::object::caught::caught;
-use crate::object::messagepack::extension::Extension;
-use crate::object::messagepack::{self, decode_as_is, encode_canonical, readable, with_stack_for};
+use crate::object::codec::messagepack::extension::Extension;
+use crate::object::codec::messagepack::{
+    self, decode_as_is, encode_canonical, readable, with_stack_for,
+};
+use crate::object::codec::purpose::{self, Context, Purpose};
 use crate::object::nesting::READABLE;
-use crate::object::purpose::{self, Context, Purpose};
 
 const ADVICE: &str = "the field is stowed; if it was plain before, raise the table's format, and convert the old objects";
 

@@ -6,8 +6,8 @@
 use std::collections::VecDeque;
 use std::fmt;
 
-use crate::object::candidate::Catalog;
-use crate::object::key_range::KeyRange;
+use crate::object::key::key_range::KeyRange;
+use crate::object::query::candidate::Catalog;
 
 /// Maximum nesting depth of a plan. In a debug build, recursion to this depth takes less than a quarter of a thread's stack.
 const NESTING_MAX: usize = 64;
@@ -28,7 +28,7 @@ pub(crate) enum Plan {
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Operator {
+pub(in crate::object) enum Operator {
     And,
     Or,
 }
@@ -45,7 +45,7 @@ impl Plan {
     }
 
     /// Combines this plan with a later one. Takes the nesting depths of both, and returns that of the result.
-    pub(super) fn join(
+    pub(in crate::object) fn join(
         &mut self,
         operator: Operator,
         mut other: Self,

@@ -3,8 +3,8 @@
 use serde::Serialize;
 
 use super::style::{Form, Style};
+use crate::object::codec::measurement::Measurement;
 use crate::object::error::RuleError;
-use crate::object::measurement::Measurement;
 use crate::object::nesting::READABLE;
 
 /// The byte before a value in the readable encoding. `MessagePack` never uses it, so a decoder that does not know it fails.

@@ -17,7 +17,7 @@ macro_rules! encoded_as {
         }
     )+};
 }
-pub(super) use encoded_as;
+pub(in crate::object) use encoded_as;
 
 encoded_as! {
     // The same width on every platform.

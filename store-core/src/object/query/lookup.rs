@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use smallvec::SmallVec;
 
-use crate::object::candidate::Candidate;
-use crate::object::ranges::{Ranges, Span, sort_by_start};
+use crate::object::query::candidate::Candidate;
+use crate::object::query::ranges::{Ranges, Span, sort_by_start};
 
 /// Ranges of one index, in which each object that matches an operand has a key.
 pub(crate) struct Guard<'k> {

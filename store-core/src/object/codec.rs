@@ -1,0 +1,14 @@
+//! Encodes, measures and hashes objects.
+
+#[cfg(feature = "derive")]
+mod content_hash;
+pub(crate) mod fragile;
+pub(crate) mod kept;
+pub(crate) mod measurement;
+#[cfg(feature = "derive")]
+pub mod messagepack;
+#[cfg(feature = "derive")]
+mod plain;
+pub(crate) mod purpose;
+#[cfg(feature = "derive")]
+pub(crate) mod stowed;

@@ -9,8 +9,7 @@ use control_authority::new_root;
 use control_core::CLUSTER_NAME;
 use control_core::plumbing::cluster_object;
 use control_rules::PREDEFINED_LABEL;
-use proposer::Proposer;
-use store_core::{Changes, CreateError, Query, Read, Store, TransactionError, UpdateError};
+use store_core::{CreateError, Query, Read, Store, TransactionError, UpdateError};
 use store_objects::wire::{
     Annotations, CaConfig, Cluster, ClusterSpec, DispatcherConfig, Driver, IpamOptions, Network,
     NetworkSpec, OrchestrationConfig, RaftConfig,
@@ -39,8 +38,8 @@ const PREDEFINED_NETWORKS: [&str; 2] = ["bridge", "host"];
 ///
 /// # Blocking
 /// Until the transaction is committed.
-pub fn bootstrap<P: Proposer<Changes<Orchestration>>>(
-    store: &Store<Orchestration, P>,
+pub fn bootstrap(
+    store: &Store<Orchestration>,
     ids: &IdSource,
 ) -> Result<(), TransactionError<BootstrapError>> {
     store.update(|tx| {

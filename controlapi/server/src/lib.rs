@@ -80,8 +80,7 @@ use controlapi_services::logs::{Broker, LogBrokerService, LogsService};
 use controlapi_services::store::{BackupService, StoreService};
 use controlapi_services::watch::WatchService;
 use futures_util::FutureExt as _;
-use proposer::Proposer;
-use store_core::{Changes, Store};
+use store_core::Store;
 use store_objects::{Orchestration, wire};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -137,14 +136,12 @@ const LOG_BYTES_MAX: usize = 512 << 10;
 /// # Cancel safety
 /// After the future is dropped, the server accepts no more connections. Running requests continue until the runtime
 /// shuts down.
-pub async fn serve<P: Proposer<Changes<Orchestration>>>(
-    store: Store<Orchestration, P>,
+pub async fn serve(
+    store: Store<Orchestration>,
     listeners: impl Into<Listeners>,
     end: impl Future<Output = ()> + Send,
     limits: Limits,
 ) -> io::Result<()> {
-    #[expect(deprecated, reason = "the public signature takes a store of any type")]
-    let store = store.erase();
     let manager = Manager::new(store.clone(), Cluster::default(), None);
     serve_as(
         store,

@@ -10,8 +10,7 @@ use std::sync::Arc;
 
 use control_rpc::ca_server::Ca;
 use control_rpc::unlock_key::{self, KEPT_HEADER};
-use proposer::{AnyProposer, Proposer};
-use store_core::{Changes, Store};
+use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::{
     Cluster, GetRootCaCertificateRequest, GetRootCaCertificateResponse, GetUnlockKeyRequest,
@@ -27,14 +26,14 @@ use control_core::plumbing::{MANAGERS, cluster_object};
 use controlapi_manager::autolock::{LOCKS_HEADER, Setting, mark_seen, unseen_key};
 
 /// Serves `docker.swarmkit.v1.CA` from a store.
-pub struct CaService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>> {
-    store: Store<Orchestration, P>,
+pub struct CaService {
+    store: Store<Orchestration>,
 }
 
-impl<P: Proposer<Changes<Orchestration>>> CaService<P> {
+impl CaService {
     /// Returns a service for this store.
     #[must_use]
-    pub const fn new(store: Store<Orchestration, P>) -> Self {
+    pub const fn new(store: Store<Orchestration>) -> Self {
         Self { store }
     }
 
@@ -44,7 +43,7 @@ impl<P: Proposer<Changes<Orchestration>>> CaService<P> {
 }
 
 #[tonic::async_trait]
-impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
+impl Ca for CaService {
     /// Returns the cluster's root certificate in PEM. `Internal` if there is no cluster object.
     ///
     /// During a root rotation, returns the old root: the join tokens contain its digest.
@@ -93,7 +92,7 @@ impl<P: Proposer<Changes<Orchestration>>> Ca for CaService<P> {
     }
 }
 
-impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for CaService<P> {
+impl fmt::Debug for CaService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("CaService")
             .field("store", &self.store)

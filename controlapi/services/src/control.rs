@@ -4,7 +4,6 @@ mod addresses;
 mod manager;
 
 use std::fmt;
-use std::marker::PhantomData;
 use std::path::PathBuf;
 
 use control_core::plumbing::Runtime as _;
@@ -13,8 +12,7 @@ use control_rpc::control_server;
 use control_rpc::machine::{CONFIRMATION_HEADER, DEMOTE_HEADER, PROMOTE_HEADER, REMOVE_HEADER};
 use control_rpc::statehouse::ADDRESSES_HEADER;
 use controlapi_manager::cluster::Cluster;
-use proposer::{AnyProposer, Proposer};
-use store_core::{Changes, Store};
+use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::{self, NodeRole};
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
@@ -24,30 +22,27 @@ use self::manager::ThisManager;
 use super::long_work::LongWork;
 
 /// Serves `docker.swarmkit.v1.Control` from a store. Clones share one service.
-pub struct ControlService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>>
-{
+#[derive(Clone)]
+pub struct ControlService {
     control: Control,
     store: Store<Orchestration>,
     long_work: LongWork,
-    log: PhantomData<fn() -> P>,
 }
 
-impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
+impl ControlService {
     /// Returns a service for this store.
     #[must_use]
-    pub fn new(store: Store<Orchestration, P>) -> Self {
+    pub fn new(store: Store<Orchestration>) -> Self {
         Self::in_cluster(store, Cluster::default(), None)
     }
 
     /// Returns a service for the store of one of these managers. `engine` is the socket of the engine beside it.
     #[doc(hidden)]
     pub fn in_cluster(
-        store: Store<Orchestration, P>,
+        store: Store<Orchestration>,
         cluster: Cluster,
         engine: Option<PathBuf>,
     ) -> Self {
-        #[expect(deprecated, reason = "the public signature takes a store of any type")]
-        let store = store.erase();
         let long_work = LongWork::new();
         let control = Control::new(store.clone())
             .with_manager(ThisManager { cluster, engine })
@@ -56,7 +51,6 @@ impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
             control,
             store,
             long_work,
-            log: PhantomData,
         }
     }
 
@@ -76,18 +70,7 @@ impl<P: Proposer<Changes<Orchestration>>> ControlService<P> {
     }
 }
 
-impl<P: Proposer<Changes<Orchestration>>> Clone for ControlService<P> {
-    fn clone(&self) -> Self {
-        Self {
-            control: self.control.clone(),
-            store: self.store.clone(),
-            long_work: self.long_work.clone(),
-            log: PhantomData,
-        }
-    }
-}
-
-impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for ControlService<P> {
+impl fmt::Debug for ControlService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ControlService")
             .field("control", &self.control)
@@ -126,7 +109,7 @@ fn confirmed<T>(mut response: Response<T>) -> Response<T> {
 macro_rules! control {
     ({ $($rpc:ident $method:ident($request:ident) -> $response:ident;)* } $($written:tt)*) => {
         #[tonic::async_trait]
-        impl<P: Proposer<Changes<Orchestration>>> control_server::Control for ControlService<P> {
+        impl control_server::Control for ControlService {
             $(async fn $method(&self, request: Request<wire::$request>) -> Result<Response<wire::$response>, Status> {
                 answer(stringify!($rpc), self.control.$method(request.into_inner()).await)
             })*

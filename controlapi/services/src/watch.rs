@@ -26,8 +26,7 @@ use control_core::Refusal;
 use control_rpc::statehouse::VERSION_HEADER;
 use control_rpc::watch_server::Watch;
 use controlapi_manager::shutdown::Shutdown;
-use proposer::{AnyProposer, Proposer};
-use store_core::{Changes, Store, Subscription, Version, Watch as StoreWatch};
+use store_core::{Store, Subscription, Version, Watch as StoreWatch};
 use store_objects::Orchestration;
 use store_objects::wire::{WatchMessage, WatchRequest};
 use tokio::time::timeout;
@@ -45,16 +44,16 @@ pub const TRANSACTIONS_BEHIND_MAX: usize = 1_024;
 const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 
 /// Serves `docker.swarmkit.v1.Watch` from a store.
-pub struct WatchService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>> {
-    store: Store<Orchestration, P>,
+pub struct WatchService {
+    store: Store<Orchestration>,
     shutdown: Shutdown,
     entries: EntryLimit,
 }
 
-impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
+impl WatchService {
     /// Returns a service for this store. Its watches end when `shutdown` begins.
     #[must_use]
-    pub fn new(store: Store<Orchestration, P>, shutdown: Shutdown) -> Self {
+    pub fn new(store: Store<Orchestration>, shutdown: Shutdown) -> Self {
         Self {
             store,
             shutdown,
@@ -102,7 +101,7 @@ impl<P: Proposer<Changes<Orchestration>>> WatchService<P> {
 }
 
 #[tonic::async_trait]
-impl<P: Proposer<Changes<Orchestration>>> Watch for WatchService<P> {
+impl Watch for WatchService {
     type WatchStream = Pin<Box<dyn Stream<Item = Result<WatchMessage, Status>> + Send>>;
 
     async fn watch(
@@ -124,8 +123,7 @@ impl<P: Proposer<Changes<Orchestration>>> Watch for WatchService<P> {
         let (version, subscription) = self.subscribe(watch, resume_from).await?;
         let include_old = request.include_old_object;
         let shutdown = self.shutdown.clone();
-        #[expect(deprecated, reason = "the public signature takes a store of any type")]
-        let store = self.store.clone().erase();
+        let store = self.store.clone();
         let messages = Messages::new(store, subscription, version, include_old, shutdown, counted);
         let mut response = Response::<Self::WatchStream>::new(Box::pin(messages));
         response
@@ -135,7 +133,7 @@ impl<P: Proposer<Changes<Orchestration>>> Watch for WatchService<P> {
     }
 }
 
-impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for WatchService<P> {
+impl fmt::Debug for WatchService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("WatchService")
             .field("store", &self.store)

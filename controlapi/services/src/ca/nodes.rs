@@ -12,8 +12,7 @@ use controlapi_manager::join::AS_MANAGER_HEADER;
 use controlapi_manager::peer::Peer;
 use controlapi_manager::return_token;
 use controlapi_manager::shutdown::Shutdown;
-use proposer::{AnyProposer, Proposer};
-use store_core::{Changes, Read as _, Store, Watch, WriteTx};
+use store_core::{Read as _, Store, Watch, WriteTx};
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::Membership;
 use store_objects::wire::{
@@ -31,17 +30,16 @@ use crate::term;
 const REQUEST_BYTES_MAX: usize = 16 << 10;
 
 /// Serves `docker.swarmkit.v1.NodeCA` from a store.
-pub struct NodeCaService<P: Proposer<Changes<Orchestration>> = AnyProposer<Changes<Orchestration>>>
-{
-    store: Store<Orchestration, P>,
+pub struct NodeCaService {
+    store: Store<Orchestration>,
     ids: IdSource,
     shutdown: Shutdown,
 }
 
-impl<P: Proposer<Changes<Orchestration>>> NodeCaService<P> {
+impl NodeCaService {
     /// Returns a service for this store. Nodes that wait for a certificate get an error when `shutdown` begins.
     #[must_use]
-    pub fn new(store: Store<Orchestration, P>, shutdown: Shutdown) -> Self {
+    pub fn new(store: Store<Orchestration>, shutdown: Shutdown) -> Self {
         Self {
             store,
             ids: IdSource::new(),
@@ -194,7 +192,7 @@ fn role_of(cluster: &Cluster, token: &str) -> Option<NodeRole> {
 }
 
 #[tonic::async_trait]
-impl<P: Proposer<Changes<Orchestration>>> NodeCa for NodeCaService<P> {
+impl NodeCa for NodeCaService {
     /// Requests a certificate: for a new node, whose role the join token determines, for the node that calls, or for the paired engine
     /// whose token it is.
     ///
@@ -222,7 +220,7 @@ impl<P: Proposer<Changes<Orchestration>>> NodeCa for NodeCaService<P> {
     }
 }
 
-impl<P: Proposer<Changes<Orchestration>>> fmt::Debug for NodeCaService<P> {
+impl fmt::Debug for NodeCaService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("NodeCaService")
             .field("store", &self.store)

@@ -28,6 +28,14 @@ pub mod server;
 
 mod program;
 
+/// The entry points of the program `stated`. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::program::error::RunError;
+    pub use crate::program::run::run;
+    pub use crate::program::settings::Settings;
+}
+
 #[doc(inline)]
 pub use control_core::{CLUSTER_NAME, DOMAIN, NodeRefusal, Refusal, RoleProblem, WatchEnded};
 #[doc(inline)]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use control_rules::Invalid;
+use control_rules::{Code, Invalid};
 use store_core::{CreateError, DeleteError, Kind, Object, Read as _, WriteTx};
 use store_objects::limits::OBJECT_BYTES_MAX;
 use store_objects::wire::{self, Network, Node, Service};
@@ -94,10 +94,11 @@ fn leaves_room<O: Kind<Orchestration> + Annotated>(
             O::KIND,
             object.name()
         );
-        return Err(Invalid::argument(TOO_LARGE)
-            .advise(advice)
-            .too_large(size, max)
-            .into());
+        return Err(
+            Invalid::new(Code::ResourceExhausted { size, max }, TOO_LARGE)
+                .advise(advice)
+                .into(),
+        );
     }
     Ok(())
 }

@@ -110,7 +110,6 @@ pub struct ConnectError {
 
 impl Cluster {
     /// Returns the cluster of a member of a log.
-    #[doc(hidden)]
     pub fn of(log: Arc<Raft<Changes<Orchestration>>>, tls: Tls, advertised: Advertised) -> Self {
         let leadership = log.leadership();
         let cluster = Self {
@@ -145,7 +144,6 @@ impl Cluster {
     }
 
     /// Returns a cluster with a single manager whose log is its own.
-    #[doc(hidden)]
     pub const fn alone(node: String, address: String) -> Self {
         Self {
             alone: (node, address),
@@ -154,7 +152,6 @@ impl Cluster {
     }
 
     /// Returns the log, if managers share one.
-    #[doc(hidden)]
     pub const fn member(&self) -> Option<&Member> {
         self.member.as_ref()
     }
@@ -233,7 +230,6 @@ impl Cluster {
     }
 
     /// Checks that the manager `node` answers at an address, and not another one that has taken its place.
-    #[doc(hidden)]
     pub async fn probe(&self, node: &str, address: &str) -> io::Result<()> {
         let member = self.member.as_ref().ok_or(io::ErrorKind::Unsupported)?;
         let address = full_address(node, address);
@@ -258,7 +254,6 @@ impl Cluster {
     }
 
     /// Like [`Self::connect`], with further settings.
-    #[doc(hidden)]
     pub async fn connect_with(
         &self,
         address: &str,

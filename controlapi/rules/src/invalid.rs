@@ -14,6 +14,13 @@ pub enum Code {
     InvalidArgument,
     /// Only the cluster itself may do this, not its users.
     PermissionDenied,
+    /// An object or a backup is too large.
+    ResourceExhausted {
+        /// Its size in bytes.
+        size: usize,
+        /// The limit in bytes.
+        max: usize,
+    },
     /// This API does not support the request.
     Unimplemented,
 }
@@ -25,8 +32,6 @@ pub struct Invalid {
     text: String,
     field: Option<String>,
     advice: Option<String>,
-    /// The size of an object that is too large, and its limit.
-    sizes: Option<Box<[usize; 2]>>,
 }
 
 impl Invalid {
@@ -37,7 +42,6 @@ impl Invalid {
             text: text.into(),
             field: None,
             advice: None,
-            sizes: None,
         }
     }
 
@@ -88,21 +92,6 @@ impl Invalid {
     #[must_use]
     pub fn advice(&self) -> Option<&str> {
         self.advice.as_deref()
-    }
-}
-
-/// An object that is too large has a status code of its own, for which [`Code`] cannot get a variant.
-#[doc(hidden)]
-impl Invalid {
-    #[must_use]
-    pub fn too_large(mut self, size: usize, max: usize) -> Self {
-        self.sizes = Some(Box::new([size, max]));
-        self
-    }
-
-    #[must_use]
-    pub fn sizes(&self) -> Option<&[usize; 2]> {
-        self.sizes.as_deref()
     }
 }
 

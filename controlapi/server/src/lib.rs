@@ -93,7 +93,6 @@ use self::arrival::Arrivals;
 use self::caller::Origin;
 use self::docker::Translator;
 use self::forward::Forward;
-use self::limits::ServerLimits;
 use self::monitoring::Monitoring;
 use self::request_pipeline::RequestPipeline;
 use self::request_times::RequestTimes;
@@ -150,7 +149,7 @@ pub async fn serve(
         listeners.into(),
         None,
         Box::pin(end),
-        limits.into(),
+        limits,
     )
     .await
 }
@@ -164,7 +163,7 @@ pub fn serve_as(
     listeners: Listeners,
     docker: Option<Arc<Translator>>,
     end: Boxed<'_, ()>,
-    limits: ServerLimits,
+    limits: Limits,
 ) -> Boxed<'_, io::Result<()>> {
     Box::pin(serving(
         store, manager, duties, listeners, docker, end, limits,
@@ -180,7 +179,7 @@ async fn serving(
     listeners: Listeners,
     docker: Option<Arc<Translator>>,
     end: Boxed<'_, ()>,
-    limits: ServerLimits,
+    limits: Limits,
 ) -> io::Result<()> {
     let (trigger, shutdown) = shutdown::channel();
     let (health, grpc_health) = tonic_health::server::health_reporter();
@@ -238,7 +237,6 @@ async fn serving(
     }
     let request_limits = requests::RequestLimits::new(&limits);
     let aborted = after(&mut background, &shutdown, limits.drain);
-    let limits = limits.clients;
     let (node, own) = (cluster.node(), Some(demotion.clone()));
     let in_memory = docker.map(|docker| docker.attach(node, Some(&store), own, &shutdown));
     let own_health = HealthServer::new(HealthService::new(shutdown));

@@ -55,6 +55,16 @@ pub struct Limits {
     /// Seconds that a client may take to start HTTP/2 after it has connected
     #[arg(long, env = "STATED_GREETING_SECONDS", value_name = "SECONDS", default_value_t = Self::DEFAULT.greeting_seconds, value_parser = value_parser!(u32).range(1..))]
     pub greeting_seconds: u32,
+
+    /// Maximum number of workers on the remote port; further ones fail with `Unavailable`
+    ///
+    /// The default is 16384, or `--connections-max` if you set that. The limit is lower if `ulimit -n` allows too few open files.
+    #[arg(long, env = "STATED_WORKERS_MAX", value_name = "NUMBER", value_parser = value_parser!(u32).range(1..=1 << 20))]
+    pub workers_max: Option<u32>,
+
+    /// How long writes may take once the shutdown has begun. Their outcome is then reported as unknown. By default, there is no limit.
+    #[arg(skip)]
+    pub drain: Option<Duration>,
 }
 
 impl Limits {
@@ -66,6 +76,8 @@ impl Limits {
         send_mib_max: 512,
         receive_seconds: 30,
         greeting_seconds: 10,
+        workers_max: None,
+        drain: None,
     };
 
     pub(super) const fn send_bytes(&self) -> usize {
@@ -75,26 +87,14 @@ impl Limits {
     pub(super) const fn greeting(&self) -> Duration {
         Duration::from_secs(self.greeting_seconds as u64)
     }
-}
 
-impl Default for Limits {
-    fn default() -> Self {
-        Self::DEFAULT
+    /// Returns the maximum number of workers. `stated` sets its own default before it serves.
+    pub(super) fn workers(&self) -> u32 {
+        self.workers_max.unwrap_or(self.connections_max)
     }
-}
 
-/// The limits of a server. New ones go here: programs construct [`Limits`] field by field, so it cannot grow.
-#[derive(Clone, Copy, Debug)]
-pub struct ServerLimits {
-    pub clients: Limits,
-    /// Connections of workers to the remote port.
-    pub workers_max: u32,
-    /// How long writes may take once the shutdown has begun. Their outcome is then reported as unknown.
-    pub drain: Option<Duration>,
-}
-
-impl ServerLimits {
     /// Lowers the limits on connections to what the process's limit on open files allows.
+    #[doc(hidden)]
     #[must_use]
     pub fn within_open_files(self, has_docker: bool, has_remote: bool) -> Self {
         // A client of the Docker socket can need a second file, for the engine.
@@ -109,31 +109,29 @@ impl ServerLimits {
         let lower = |limit: &mut u32, room: u64| {
             *limit = u32::try_from(room.max(1)).map_or(*limit, |room| room.min(*limit));
         };
+        let mut workers = self.workers();
         lower(
-            &mut self.clients.connections_max,
+            &mut self.connections_max,
             files / (local_listeners + u64::from(has_remote)),
         );
-        let local = local_listeners * u64::from(self.clients.connections_max);
-        lower(&mut self.workers_max, files.saturating_sub(local));
+        let local = local_listeners * u64::from(self.connections_max);
+        lower(&mut workers, files.saturating_sub(local));
+        self.workers_max = Some(workers);
         self
     }
 
     /// Returns how many connections the remote port serves.
     pub(super) fn remote_capacity(&self) -> Capacity {
         Capacity {
-            workers_max: self.workers_max as usize,
+            workers_max: self.workers() as usize,
             spare: open_files::spare_connections(),
         }
     }
 }
 
-impl From<Limits> for ServerLimits {
-    fn from(clients: Limits) -> Self {
-        Self {
-            clients,
-            workers_max: clients.connections_max,
-            drain: None,
-        }
+impl Default for Limits {
+    fn default() -> Self {
+        Self::DEFAULT
     }
 }
 
@@ -143,9 +141,9 @@ mod tests {
 
     #[test]
     fn workers_get_the_files_that_the_sockets_leave() {
-        let limits = ServerLimits {
-            workers_max: 16_384,
-            ..Limits::DEFAULT.into()
+        let limits = Limits {
+            workers_max: Some(16_384),
+            ..Limits::DEFAULT
         };
         for (files, expected) in [
             (1 << 20, (2_048, 16_384)),
@@ -154,10 +152,7 @@ mod tests {
             (0, (1, 1)),
         ] {
             let lowered = limits.within(files, 3, true);
-            assert_eq!(
-                (lowered.clients.connections_max, lowered.workers_max),
-                expected
-            );
+            assert_eq!((lowered.connections_max, lowered.workers()), expected);
         }
     }
 }

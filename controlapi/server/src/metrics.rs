@@ -7,7 +7,6 @@ use std::{fs, io};
 
 use controlapi_manager::cluster::{Cluster, Leader};
 use prometheus_client::encoding::text::encode;
-use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::Histogram;
@@ -17,9 +16,6 @@ use store_inspect::Metrics;
 use store_objects::Orchestration;
 
 use super::request_times::RequestTimes;
-
-/// The help text of a metric that repeats another one.
-const FORMER_NAME: &str = "The former name of a metric that begins with store_";
 
 /// The durations of the store's operations, by their name. Clones share them.
 pub(super) type StoreTimes = Family<[(&'static str, &'static str); 1], Histogram>;
@@ -48,37 +44,10 @@ pub(super) fn text(
         "Time that operations of the store take, with all waiting",
         store_times.clone(),
     );
-    add_former_names(own, store);
 
     let mut text = String::new();
     encode(&mut text, &registry).expect("a string accepts everything");
     text
-}
-
-/// Repeats metrics of the store under the names that they had in release 0.2.2, because dashboards use those.
-fn add_former_names(registry: &mut Registry, store: &Store<Orchestration>) {
-    let stats = store.stats();
-    for (name, value) in [
-        ("version", stats.version.get()),
-        ("transactions", stats.transactions),
-        ("in_flight_transactions", stats.in_flight as u64),
-        ("in_flight_bytes", stats.in_flight_bytes as u64),
-        ("waiting_writers", stats.waiting_writers as u64),
-        ("history_changes", stats.history_changes as u64),
-        ("history_bytes", stats.history_bytes as u64),
-        ("watches", stats.watches as u64),
-        ("wedged", store.is_wedged().into()),
-    ] {
-        gauge(registry, name, FORMER_NAME, value);
-    }
-    for (table, len) in store.view().table_sizes() {
-        gauge(registry, &format!("{table}_objects"), FORMER_NAME, len);
-    }
-    registry.register(
-        "watch_misses",
-        FORMER_NAME,
-        ConstCounter::new(stats.watch_misses),
-    );
 }
 
 fn gauge(registry: &mut Registry, name: &str, help: &str, value: impl TryInto<i64>) {

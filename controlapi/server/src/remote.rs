@@ -112,7 +112,6 @@ pub async fn accept_members(listener: TcpListener, tls: Tls) {
 }
 
 /// Whether an address can be one that other machines use: `HOST:PORT`, neither of them empty or "any".
-#[doc(hidden)]
 #[must_use]
 pub fn is_reachable(address: &str) -> bool {
     let Some((host, port)) = address.rsplit_once(':') else {

@@ -24,7 +24,7 @@ use self::request_body::{HeldMemory, ReceiveMemory, RequestBody};
 pub(super) use self::response_body::ResponseBody;
 use super::caller::{Caller, Origin, Sender};
 use super::incoming::Warning;
-use super::limits::{Limits, ServerLimits};
+use super::limits::Limits;
 
 /// Returns the bytes that a client may send on all streams of a connection before the server reads them: enough for all
 /// streams. With less, requests that wait for memory could stop the one that has it.
@@ -86,9 +86,8 @@ pub(super) struct RequestLimits {
 }
 
 impl RequestLimits {
-    pub(super) fn new(limits: &ServerLimits) -> Self {
-        let streams = limits.workers_max as usize * WORKER_STREAMS.len();
-        let limits = &limits.clients;
+    pub(super) fn new(limits: &Limits) -> Self {
+        let streams = limits.workers() as usize * WORKER_STREAMS.len();
         let permits = || Arc::new(Semaphore::new(limits.requests_max as usize));
         Self {
             manager_requests: permits(),

@@ -36,7 +36,6 @@ const LOCK_WAIT: Duration = Duration::from_secs(5);
 pub const PATH_BYTES_MAX: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
 /// Fails if a path is too long for a socket.
-#[doc(hidden)]
 pub fn check_length(path: &Path) -> Result<(), BindError> {
     let (bytes, path) = (path.as_os_str().len(), path.to_owned());
     if bytes > PATH_BYTES_MAX {

@@ -109,7 +109,6 @@ impl StoreRpc for StoreService {
 }
 
 /// Returns what to tell the operator if the state exceeds its quota. The manager's own work, such as scaling, is never refused.
-#[doc(hidden)]
 #[must_use]
 pub fn quota_warning(store: &Store<Orchestration>) -> Option<String> {
     let stats = store.stats();

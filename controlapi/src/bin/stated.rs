@@ -1,13 +1,11 @@
-//! `stated`, the server: see [`controlapi::server`].
+//! `stated`, the server: sets up the allocator, reads the settings, and runs.
 
 use std::hint::black_box;
 use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
 
-use controlapi::server::{
-    Command, ConfigCommand, RunError, Settings, force_new_cluster_with, run_with,
-};
+use controlapi::internal::{RunError, Settings, run};
 use mimalloc::MiMalloc;
 
 /// Gives memory back after large deletions, and takes less time per request than the allocator of glibc.
@@ -41,18 +39,10 @@ fn refuse_unasked_huge_pages() {
 }
 
 fn start(settings: &Settings) -> anyhow::Result<()> {
-    match settings.options.command {
-        Some(Command::Config(ConfigCommand::Check)) => settings.check()?,
-        Some(Command::ForceNewCluster) => force_new_cluster_with(settings)?,
-        None => {
-            let purging = proposer::threads::builder("purge");
-            purging
-                .spawn(purge)
-                .map_err(proposer::threads::not_started)?;
-            run_with(settings)?;
-        }
-    }
-    Ok(())
+    proposer::threads::builder("purge")
+        .spawn(purge)
+        .map_err(proposer::threads::not_started)?;
+    Ok(run(settings)?)
 }
 
 /// Makes the allocator return free memory to the system. It does that only when it frees a page, which an idle server never causes.

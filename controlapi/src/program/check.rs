@@ -12,28 +12,16 @@ use controlapi_server::remote::{RemoteError, is_reachable};
 use controlapi_server::socket::check_length;
 
 use super::error::RunError;
-use super::options::Options;
 use super::settings::Settings;
 use super::{docker_socket, log_filter, unlock};
 
-impl Options {
-    /// Checks what can be checked without starting the server, and prints that the options are valid.
-    ///
-    /// # Errors
-    /// If the server could not start with these options, or would warn of one.
-    pub fn check(&self) -> Result<(), RunError> {
-        Settings::from(self.clone()).check()
-    }
-}
-
 impl Settings {
-    /// Like [`Options::check`], with all settings. It is public only for the program `stated`.
+    /// Checks what can be checked without starting the server, and prints that the settings are valid.
     ///
     /// # Errors
     /// If the server could not start with these settings, or would warn of one.
-    #[doc(hidden)]
-    pub fn check(&self) -> Result<(), RunError> {
-        let (state_dir, address) = (self.options.state_dir()?, self.options.listen()?);
+    pub(super) fn check(&self) -> Result<(), RunError> {
+        let (state_dir, address) = (self.state_dir()?, self.listen()?);
         self.flaws()
             .chain(self.probes())
             .next()
@@ -52,7 +40,7 @@ impl Settings {
 
     /// Returns the files and addresses that cannot be used.
     fn probes(&self) -> impl Iterator<Item = RunError> {
-        let (options, taken) = (&self.options, &mut Vec::new());
+        let taken = &mut Vec::new();
         [
             self.docker_socket
                 .as_ref()
@@ -60,10 +48,10 @@ impl Settings {
             self.unlock_key_file
                 .as_ref()
                 .and_then(|path| unlock::read_key(path).err()),
-            unusable(taken, options.listen_remote.as_ref(), |address, source| {
+            unusable(taken, self.listen_remote.as_ref(), |address, source| {
                 RemoteError::Listen { address, source }
             }),
-            unusable(taken, options.listen_metrics.as_ref(), |address, source| {
+            unusable(taken, self.listen_metrics.as_ref(), |address, source| {
                 RemoteError::Metrics { address, source }
             }),
             unusable(taken, self.listen_inspect.as_ref(), |address, source| {
@@ -76,21 +64,19 @@ impl Settings {
 
     /// Returns the values that have the wrong form.
     pub(super) fn flaws(&self) -> impl Iterator<Item = RunError> {
-        let options = &self.options;
-        let join = options.join.as_ref();
+        let join = self.join.as_ref();
         let is_no_token = |token: &&String| join.is_some() && is_token_of(token, &[]).is_none();
-        let main = options.listen().ok();
+        let main = self.listen().ok();
         [
-            log_filter::check(&options.log).err(),
+            log_filter::check(&self.log).err(),
             main.and_then(|main| Some(check_length(main.path()).err()?.into())),
-            malformed(options.advertise.as_ref())
+            malformed(self.advertise.as_ref())
                 .map(|address| RemoteError::Advertise { address }.into()),
             malformed(join).map(|address| {
                 let cause = "it is not HOST:PORT".to_owned();
                 JoinError::Unreachable { address, cause }.into()
             }),
-            options
-                .token
+            self.token
                 .as_ref()
                 .filter(is_no_token)
                 .map(|_| JoinError::NotAToken.into()),

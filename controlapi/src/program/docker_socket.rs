@@ -75,7 +75,7 @@ fn create(
         settings.docker_socket.is_some() || settings.engine.is_some() || settings.await_cluster;
     let path = match &settings.docker_socket {
         Some(address) => address.path().to_owned(),
-        None if is_needed || settings.options.listen.is_none() => beside(main.path()),
+        None if is_needed || settings.listen.is_none() => beside(main.path()),
         None => return Ok(None),
     };
     // The engine mounts it into containers.

@@ -25,7 +25,6 @@ const SALVAGE: &str =
 
 /// Why the server could not start, or stopped with an error.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RunError {
     /// Invalid log filter.
     #[error("invalid log filter: {0}; write a level such as `info`, or a list of target=level")]

@@ -45,7 +45,7 @@ const ATTEMPTS: usize = 3;
 
 /// Imports a swarm, and prints what it has found and what to do next.
 pub(super) fn run(settings: &Settings, import: &Import) -> Result<(), RunError> {
-    let state_dir = settings.options.state_dir()?;
+    let state_dir = settings.state_dir()?;
     let key = settings.unlock_key_file.as_deref().map(unlock::read_key);
     let key = key.transpose()?;
     check_not_interrupted(&import.source, &state_dir)?;

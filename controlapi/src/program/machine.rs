@@ -27,7 +27,7 @@ pub(super) fn check(
     if let Some(socket) = &settings.engine
         && identity::read(vault)?.is_none()
     {
-        let founds = settings.options.join.is_none();
+        let founds = settings.join.is_none();
         let nodes = founds.then(|| open::stored_nodes(vault)).transpose()?;
         runtime.block_on(Engine::new(socket.clone()).check(nodes.as_deref()))?;
     }

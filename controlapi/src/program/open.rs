@@ -35,7 +35,6 @@ use tokio::task::JoinSet;
 
 use super::error::{RunError, of_journal};
 use super::identity;
-use super::options::Options;
 use super::settings::Settings;
 
 /// Number of transactions that the log keeps in memory, with their objects. Watches resume from the store's history, which is packed.
@@ -90,7 +89,7 @@ pub(super) fn member(
     runtime: &Runtime,
     store_options: StoreOptions,
 ) -> Result<Opened, RunError> {
-    let (options, state_dir) = (&settings.options, vault.dir());
+    let state_dir = vault.dir();
     let failed = |source| RunError::State {
         path: state_dir.to_owned(),
         source,
@@ -100,10 +99,10 @@ pub(super) fn member(
         path: file.clone(),
         source,
     };
-    let target = options.join.as_deref().zip(options.token.as_deref());
+    let target = settings.join.as_deref().zip(settings.token.as_deref());
     let found = identity::read(vault)?;
     if found.is_none() && target.is_none() {
-        refuse_second_cluster(options, state_dir, remote, runtime)?;
+        refuse_second_cluster(settings, state_dir, remote, runtime)?;
         found_cluster(vault, &journal(vault, StoreOptions::default())?.store, None)?;
     }
     let storage = Storage::in_vault(vault).map_err(failed)?;
@@ -168,9 +167,9 @@ pub(super) fn member(
     let cluster = Cluster::of(Arc::clone(&member), tls.clone(), advertised);
     let autolock = Autolock::new(&store, vault, Log::Shared(Arc::clone(&member)));
     let manager = Manager::new(store.clone(), cluster, Some(autolock));
-    match options.join.as_deref() {
+    match settings.join.as_deref() {
         Some(address) if is_member => {
-            look_for_others(manager.cluster(), address, options.token.as_deref());
+            look_for_others(manager.cluster(), address, settings.token.as_deref());
         }
         Some(address) => {
             let listener = remote.listener.try_clone().map_err(RunError::Serve)?;
@@ -200,8 +199,8 @@ fn advertised(
     runtime: &Runtime,
 ) -> Result<Advertised, RunError> {
     let listen = remote.listener.local_addr().map_err(RunError::Serve)?;
-    let is_detected = settings.home.is_some()
-        || settings.options.advertise.is_none() && listen.ip().is_unspecified();
+    let is_detected =
+        settings.home.is_some() || settings.advertise.is_none() && listen.ip().is_unspecified();
     Ok(Advertised {
         home: settings.home,
         ..runtime.block_on(Advertised::new(remote.address(), is_detected, listen))
@@ -261,13 +260,13 @@ fn look_for_others(cluster: &Cluster, address: &str, token: Option<&str>) {
 
 /// Fails if the members of a cluster call the address at which this server is about to found one.
 fn refuse_second_cluster(
-    options: &Options,
+    settings: &Settings,
     state_dir: &Path,
     remote: &Remote,
     runtime: &Runtime,
 ) -> Result<(), RunError> {
     // Nobody knows a port that the system has just chosen.
-    let is_known = options
+    let is_known = settings
         .listen_remote
         .as_ref()
         .is_some_and(|listen| !listen.ends_with(":0"));

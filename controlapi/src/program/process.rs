@@ -55,7 +55,7 @@ impl Process {
             runtime,
             signal: StopSignal(None),
             changes: Changes(None),
-            monitoring: settings.options.monitoring()?,
+            monitoring: settings.monitoring()?,
             local: None,
             local_file: None,
             docker: None,
@@ -77,17 +77,16 @@ impl Process {
             return Ok(());
         }
         self.bind(settings)?;
-        let options = &settings.options;
-        if let Some((socket, file)) = docker_socket::bind(settings, &options.listen()?)? {
+        if let Some((socket, file)) = docker_socket::bind(settings, &settings.listen()?)? {
             let (changes, received) = settings.await_cluster.then(|| mpsc::channel(1)).unzip();
             self.changes = Changes(received);
-            let has_remote = options.listen_remote.is_some() || settings.await_cluster;
+            let has_remote = settings.listen_remote.is_some() || settings.await_cluster;
             let limits = settings.limits().within_open_files(true, has_remote);
             let _context = self.runtime.enter();
-            let server = DockerServer::start(socket, changes.as_ref(), &limits.clients);
+            let server = DockerServer::start(socket, changes.as_ref(), &limits);
             self.docker = Some((server.map_err(RunError::Serve)?, file));
         }
-        let limit = options.drain().saturating_add(3 * CLOSE_MAX);
+        let limit = settings.drain().saturating_add(3 * CLOSE_MAX);
         self.signal.0 = Some(stop_signal(limit).map_err(RunError::Serve)?);
         Ok(())
     }
@@ -129,7 +128,7 @@ impl Process {
         inspect: Option<&InspectPort>,
         command: &str,
     ) -> Result<(), RunError> {
-        let (path, address) = (settings.options.state_dir()?, settings.options.listen()?);
+        let (path, address) = (settings.state_dir()?, settings.listen()?);
         for flaw in settings.flaws() {
             tracing::warn!("{}", settings.explain(&flaw));
         }
@@ -176,7 +175,7 @@ impl Process {
             &local,
             docker.as_deref(),
             monitoring.as_ref(),
-            &limits.clients,
+            &limits,
             reason,
         );
         // Dropping this runtime closes all connections to the main socket.

@@ -25,18 +25,9 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
 
 use super::error::RunError;
-use super::options::Options;
 use super::process::runtime;
 use super::settings::{LISTEN_REMOTE, Settings};
 use super::{identity, unlock};
-
-/// Like [`force_new_cluster_with`], with only the basic options.
-///
-/// # Errors
-/// Also if the directory is locked.
-pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
-    force_new_cluster_with(&options.clone().into())
-}
 
 /// Makes the manager with this state directory the only one of its cluster, and prints what it has done.
 ///
@@ -45,7 +36,7 @@ pub fn force_new_cluster(options: &Options) -> Result<(), RunError> {
 ///
 /// # Blocking
 /// Until the state is read, and the change is on disk.
-pub fn force_new_cluster_with(settings: &Settings) -> Result<(), RunError> {
+pub(super) fn force_new_cluster(settings: &Settings) -> Result<(), RunError> {
     let vault = unlock::unattended(settings)?;
     let Alone { store, own, others } = continue_alone(settings, &vault)?;
     let version = store.view().version();
@@ -143,7 +134,7 @@ fn listen(
         })
     };
     // A server with an engine has the default, although it may have been enrolled with another port.
-    let given = settings.options.listen_remote.as_deref();
+    let given = settings.listen_remote.as_deref();
     let Some(address) = given
         .filter(|it| *it != LISTEN_REMOTE)
         .map(str::to_owned)

@@ -23,25 +23,18 @@ use tokio::task;
 use tokio::time::timeout;
 use tracing_subscriber::{EnvFilter, reload};
 
+use super::command::{Command, ConfigCommand};
 use super::error::RunError;
-use super::options::Options;
 use super::phase::{Phase, Start};
 use super::process::{CLOSE_MAX, Process, runtime};
-use super::settings::{Settings, Tool};
+use super::settings::Settings;
 use super::{
-    docker_socket, identity, import, log_filter, log_health, machine, open, service_manager, swarm,
+    docker_socket, identity, import, log_filter, log_health, machine, open, recovery,
+    service_manager, swarm,
 };
 
 /// Time after `--drain-seconds` in which the clients of unfinished writes learn that their outcome is unknown.
 const LAST_RESPONSES: Duration = Duration::from_millis(250);
-
-/// Runs the server like [`run_with`], with only the basic options.
-///
-/// # Errors
-/// If the server cannot start, or fails while serving.
-pub fn run(options: &Options) -> Result<(), RunError> {
-    run_with(&options.clone().into())
-}
 
 /// Runs the server until a signal stops it. If the settings have a command such as `import`, runs that instead.
 ///
@@ -50,22 +43,24 @@ pub fn run(options: &Options) -> Result<(), RunError> {
 ///
 /// # Blocking
 /// Until the server has stopped.
-pub fn run_with(settings: &Settings) -> Result<(), RunError> {
-    match &settings.tool {
-        Some(Tool::Import(import)) => import::run(settings, import),
-        Some(Tool::Restore(restore)) => import::restore(settings, &restore.file),
-        Some(Tool::Reference(reference)) => reference.write(Settings::command()),
+pub fn run(settings: &Settings) -> Result<(), RunError> {
+    match &settings.command {
+        Some(Command::Config(ConfigCommand::Check)) => settings.check(),
+        Some(Command::ForceNewCluster) => recovery::force_new_cluster(settings),
+        Some(Command::Import(import)) => import::run(settings, import),
+        Some(Command::Restore(restore)) => import::restore(settings, &restore.file),
+        Some(Command::Reference(reference)) => reference.write(Settings::command()),
         None => serve(settings),
     }
 }
 
 /// Goes through the phases, until a signal or an error ends the process.
 fn serve(settings: &Settings) -> Result<(), RunError> {
-    import::check_no_restore(&settings.options.state_dir()?)?;
-    docker_socket::check_inherited(settings, &settings.options.listen()?)?;
+    import::check_no_restore(&settings.state_dir()?)?;
+    docker_socket::check_inherited(settings, &settings.listen()?)?;
     open_files::raise_limit();
     let lasting = runtime(Builder::new_multi_thread())?;
-    start_log(&settings.options, &lasting)?;
+    start_log(settings, &lasting)?;
     let mut process = Process::new(settings, lasting)?;
     let mut next = Ok(Phase::Begin);
     let ended = loop {
@@ -96,13 +91,13 @@ fn serve_store(
     process: &mut Process,
     start: &mut Start,
 ) -> Result<Phase, RunError> {
-    let (options, vault) = (&settings.options, Arc::clone(&start.vault));
+    let vault = Arc::clone(&start.vault);
     let workers = runtime(Builder::new_multi_thread())?;
     machine::check(settings, &vault, &workers)?;
     let remote = start
         .remote
         .take()
-        .map_or_else(|| options.remote(), |remote| Ok(Some(remote)))?;
+        .map_or_else(|| settings.remote(), |remote| Ok(Some(remote)))?;
     let inspect = settings.listen_inspect.as_deref();
     let inspect = inspect.map(InspectPort::bind).transpose()?;
     let store_options = process.store_options();
@@ -129,7 +124,7 @@ fn serve_store(
         manager: &manager,
     };
     let version = format!("version {}", store.view().version().get());
-    let command = first_command(&options.listen()?);
+    let command = first_command(&settings.listen()?);
     let advertised = manager.cluster().member().map(|it| it.advertised().address);
     process.greet(
         settings,
@@ -147,7 +142,7 @@ fn serve_store(
     let main = runtime(Builder::new_current_thread())?;
     let (end, end_requested) = oneshot::channel::<()>();
     let end_requested = Box::pin(async { drop(end_requested.await) });
-    let state_dir = options.state_dir()?;
+    let state_dir = settings.state_dir()?;
     let next = main.block_on(async {
         let serving = serve_as(
             store.clone(),
@@ -167,7 +162,7 @@ fn serve_store(
                 Ok(Phase::End)
             }
             error = log_health::failure(state.journal.as_ref(), &store, &state_dir) => Err(error),
-            reason = manager.membership.stay(options.join.as_deref()) => member.removed(reason),
+            reason = manager.membership.stay(settings.join.as_deref()) => member.removed(reason),
             next = member.attend(&mut start.entry, &mut process.changes, machine) => next,
             () = service_manager::ready(&store) => Ok(Phase::End),
             never = log_health::watch_for_stalls(&store, manager.cluster()) => match never {},
@@ -176,7 +171,7 @@ fn serve_store(
             swarm::release_engine(settings, departure).await;
         }
         list_revocations(&store).await;
-        shut_down(process, manager.cluster(), next, end, serving, options.drain()).await
+        shut_down(process, manager.cluster(), next, end, serving, settings.drain()).await
     });
     // Aborts the remaining requests, so that nothing is written while the log closes, or after the next phase has moved the files.
     workers.shutdown_timeout(if is_last(&next) {
@@ -227,15 +222,15 @@ const fn is_last(next: &Result<Phase, RunError>) -> bool {
 }
 
 /// Starts to log to stderr.
-fn start_log(options: &Options, workers: &Runtime) -> Result<(), RunError> {
+fn start_log(settings: &Settings, workers: &Runtime) -> Result<(), RunError> {
     let log = tracing_subscriber::fmt()
-        .with_env_filter(log_filter::parse(&options.log)?)
+        .with_env_filter(log_filter::parse(&settings.log)?)
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal())
         .with_filter_reloading();
     let filter = log.reload_handle();
     log.init();
-    if options.config.is_some() {
+    if settings.config.is_some() {
         let hangup = {
             let _context = workers.enter();
             signal(SignalKind::hangup()).map_err(RunError::Serve)?
@@ -249,12 +244,12 @@ fn start_log(options: &Options, workers: &Runtime) -> Result<(), RunError> {
 async fn reload_log_filter<S>(mut hangup: Signal, current: reload::Handle<EnvFilter, S>) {
     while hangup.recv().await.is_some() {
         let reload = || {
-            let options = Settings::read(env::args_os())?.options;
-            current.reload(log_filter::parse(&options.log)?)?;
-            if let Err(flaw) = log_filter::check(&options.log) {
+            let settings = Settings::read(env::args_os())?;
+            current.reload(log_filter::parse(&settings.log)?)?;
+            if let Err(flaw) = log_filter::check(&settings.log) {
                 tracing::warn!("{flaw}");
             }
-            Ok::<_, Box<dyn Error>>(options.log)
+            Ok::<_, Box<dyn Error>>(settings.log)
         };
         match reload() {
             Ok(filter) => tracing::info!(

@@ -1,48 +1,129 @@
-//! All options of `stated`. New ones go here: programs construct [`Options`] field by field, so it cannot grow.
+//! The options of `stated`, from its command line, its environment and its configuration file.
 
-use std::ffi::OsString;
+mod file;
+mod read;
+
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::os::unix::net::UnixListener;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use clap::error::ErrorKind;
-use clap::{ArgAction, CommandFactory as _, Parser, value_parser};
-use control_rpc::SocketAddress;
+use clap::{ArgAction, Parser, value_parser};
+use control_rpc::{NoDefaultPath, SocketAddress, defaults};
 use controlapi_manager::engine::JoinOptions;
-use controlapi_server::limits::ServerLimits;
-use controlapi_server::remote::RemoteError;
+use controlapi_server::limits::Limits;
+use controlapi_server::monitoring::MonitoringPort;
+use controlapi_server::remote::{Remote, RemoteError};
 use controlapi_server::socket::{self, Group, SocketFile};
 use store_core::Store;
 use store_objects::Orchestration;
 
+use self::file::Places;
 use super::address_pools::AddressPools;
+use super::command::Command;
 use super::data_path::DataPath;
 use super::error::RunError;
-use super::import_options::{Import, Restore};
-use super::options::{Command, Options, Places, parse};
-use super::reference::Reference;
 
 /// The remote port of a server with an engine: Docker's.
 pub(super) const LISTEN_REMOTE: &str = "0.0.0.0:2377";
 
 const POOL_OPTIONS: [&str; 2] = ["default-addr-pool", "default-addr-pool-mask-length"];
 
-/// Ten thousand workers, and room for those that reconnect before their old connection has closed.
-const WORKERS_MAX: u32 = 16_384;
-
 /// An election takes up to four timeouts, and must end within the ten seconds for which a request waits for a leader. Within this
 /// range, the heartbeats of any leader come often enough for any follower, so the managers can get a new value one by one.
 const ELECTION_TIMEOUTS_MS: RangeInclusive<u64> = 400..=2_000;
+
+const AFTER_HELP: &str = "\
+Signals: on SIGTERM or SIGINT, the server finishes running requests and exits; on a second signal, it exits at once.
+On SIGHUP, it reads the option `log` of the configuration file again, if there is one.
+
+Exit codes:
+  0  stopped by a signal; every acknowledged change is on disk
+  1  the server failed, was stopped by a second signal, or did not shut down in time
+  2  invalid command line
+  3  the state directory cannot be read or written
+  4  the socket or the remote address cannot be used
+  5  the server cannot join or bootstrap the cluster, was removed from it, or cannot use the engine
+  6  the swarm cannot be imported; nothing was changed";
 
 /// The state store of a control plane, and its API
 ///
 /// Keeps the state in a directory and serves the API on a unix socket. By default, only the user who runs the server can connect.
 /// Needs no configuration.
 #[derive(Clone, Debug, Parser)]
-#[command(name = "stated")]
-#[non_exhaustive]
+#[command(name = "stated", version, after_help = AFTER_HELP, args_override_self = true)]
 pub struct Settings {
+    /// TOML file with options, named as on the command line: `listen-remote = "0.0.0.0:2377"`
+    ///
+    /// The command line and the environment have priority.
+    #[arg(long, env = "STATED_CONFIG", value_name = "FILE", global = true)]
+    pub(super) config: Option<PathBuf>,
+
+    /// What to do instead of running the server.
+    #[command(subcommand)]
+    pub(super) command: Option<Command>,
+
+    /// Directory that holds the state; created if missing
+    ///
+    /// Default: `$STATE_DIRECTORY` under systemd, `/var/lib/statehouse` for root, otherwise `$XDG_STATE_HOME/statehouse` or
+    /// `~/.local/state/statehouse`.
+    #[arg(long, env = "STATED_STATE_DIR", value_name = "DIR", global = true)]
+    pub(super) state_dir: Option<PathBuf>,
+
+    /// Socket to listen on, such as `unix:///run/statehouse/stated.sock`
+    ///
+    /// Default: `$RUNTIME_DIRECTORY/stated.sock` under systemd, `/run/statehouse/stated.sock` for root, otherwise
+    /// `$XDG_RUNTIME_DIR/statehouse/stated.sock`, or `stated.sock` in the default state directory. `statectl` uses the same default.
+    #[arg(long, env = "STATE_HOST", value_name = "ADDRESS")]
+    pub(super) listen: Option<SocketAddress>,
+
+    /// TCP address for nodes and remote clients, such as `0.0.0.0:2377`; none by default
+    ///
+    /// Connections use TLS. Clients need a certificate of the cluster, except to join it with a token.
+    #[arg(long, env = "STATED_LISTEN_REMOTE", value_name = "HOST:PORT")]
+    pub(super) listen_remote: Option<String>,
+
+    /// Address under which nodes reach this server, if it is not the one of `--listen-remote`
+    ///
+    /// Default: if the server listens on all addresses of the machine, that of the default route. If the machine may get another
+    /// IP address, write a DNS name (`NAME:PORT`): the others look it up for each connection.
+    #[arg(long, env = "STATED_ADVERTISE", value_name = "HOST:PORT")]
+    pub(super) advertise: Option<String>,
+
+    /// TCP address for `/metrics`, `/healthz` and `/readyz` over HTTP, such as `127.0.0.1:9090`; none by default
+    ///
+    /// Everybody who can connect can read them. They contain no names.
+    #[arg(long, env = "STATED_LISTEN_METRICS", value_name = "HOST:PORT")]
+    pub(super) listen_metrics: Option<String>,
+
+    /// Join the managers of a cluster: the address of one of them. The state then survives the loss of any minority
+    ///
+    /// Needs an empty state directory, and the token that `statectl cluster join-token manager` prints: set the variable `STATED_TOKEN`, or
+    /// `token` in the configuration file.
+    ///
+    /// The same command line restarts the server, even without the token: a member only looks for the others at this address, too. So if
+    /// all managers have new addresses, restart all but one with `--join` and the new address of that one.
+    #[arg(long, env = "STATED_JOIN", value_name = "HOST:PORT")]
+    pub(super) join: Option<String>,
+
+    /// Token for managers. It has an option only for the variable and the configuration file, because other users can see a flag.
+    #[arg(long, env = "STATED_TOKEN", hide = true)]
+    pub(super) token: Option<String>,
+
+    /// What to log to stderr: a level (error, warn, info, debug, trace), or a comma-separated list of target=level
+    #[arg(long, env = "RUST_LOG", value_name = "FILTER", default_value = "info")]
+    pub(super) log: String,
+
+    /// Seconds that running requests get to finish at shutdown, before the server aborts them
+    #[arg(
+        long,
+        env = "STATED_DRAIN_SECONDS",
+        value_name = "SECONDS",
+        default_value_t = 10
+    )]
+    pub(super) drain_seconds: u64,
+
     /// Run containers on this machine: the socket of its Docker Engine, such as `unix:///var/run/docker.sock`
     ///
     /// The engine joins the cluster if it is in no swarm, and meets the constraint `node.role == manager`. `--listen-remote` then has the
@@ -78,7 +159,7 @@ pub struct Settings {
     /// Without `--listen`, or with `--engine` or `--await-cluster`, the default is beside the main socket: `stated-docker.sock` for
     /// `stated.sock`. Otherwise there is none. If systemd passes a socket, the server uses that socket.
     #[arg(long, env = "STATED_DOCKER_SOCKET", value_name = "ADDRESS")]
-    pub docker_socket: Option<SocketAddress>,
+    pub(super) docker_socket: Option<SocketAddress>,
 
     /// Group that may use the server's sockets, such as `docker`; a name or a number
     ///
@@ -92,7 +173,7 @@ pub struct Settings {
     /// The server prints a link with a token, which changes at each start. The page shows no secrets, keys, join tokens or environment
     /// values. It uses plain HTTP, so reach it from other machines through a tunnel.
     #[arg(long, env = "STATED_LISTEN_INSPECT", value_name = "HOST:PORT")]
-    pub listen_inspect: Option<String>,
+    pub(super) listen_inspect: Option<String>,
 
     /// File with the unlock key, so that a manager with autolock starts unattended
     ///
@@ -104,7 +185,7 @@ pub struct Settings {
         value_name = "FILE",
         global = true
     )]
-    pub unlock_key_file: Option<PathBuf>,
+    pub(super) unlock_key_file: Option<PathBuf>,
 
     /// Base time of elections, from 400 to 2000 milliseconds; give all managers the same value
     ///
@@ -121,19 +202,9 @@ pub struct Settings {
     #[command(flatten)]
     pub(super) data_path: DataPath,
 
-    /// The basic options.
+    /// Limits on all clients together.
     #[command(flatten)]
-    pub options: Options,
-
-    /// What to do instead of running the server.
-    #[command(subcommand)]
-    pub(super) tool: Option<Tool>,
-
-    /// Maximum number of workers on the remote port; further ones fail with `Unavailable`
-    ///
-    /// The default is 16384, or `--connections-max` if you set that. The limit is lower if `ulimit -n` allows too few open files.
-    #[arg(long, env = "STATED_WORKERS_MAX", value_name = "NUMBER", help_heading = "Limits", value_parser = value_parser!(u32).range(1..=1 << 20))]
-    pub workers_max: Option<u32>,
+    limits: Limits,
 
     /// Quota for the encoded size of the state; beyond it, clients cannot create objects
     ///
@@ -143,63 +214,7 @@ pub struct Settings {
     pub(super) quota_mib: Option<u32>,
 }
 
-/// More commands that do not run the server. The enum of the commands in [`Options`] cannot grow.
-#[derive(Clone, Debug, clap::Subcommand)]
-pub(super) enum Tool {
-    Import(Import),
-    Restore(Restore),
-    #[command(flatten)]
-    Reference(Reference),
-}
-
 impl Settings {
-    /// Reads the settings from the command line, the environment, and the file that they name.
-    ///
-    /// # Errors
-    /// If an option is unknown, invalid, or needs another one. Also for `--help`, whose text is the error.
-    pub fn read(line: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
-        let (mut settings, given, places) = parse(line, |settings: &Self| &settings.options)?;
-        let fail = |kind, text: &str, options: &[&str]| {
-            Self::command().error(kind, text.to_owned() + &places.of(options))
-        };
-        if !given.iter().any(|option| option == "connections_max") {
-            settings.workers_max.get_or_insert(WORKERS_MAX);
-        }
-        let lacks_port = settings.options.listen_remote.is_none()
-            && !places.of(&["advertise", "join"]).is_empty();
-        settings.assumes_engine = matches!(settings.options.command, Some(Command::Config(_)))
-            && settings.engine.is_none()
-            && (lacks_port || !places.of(&["data-path-addr"]).is_empty());
-        if settings.engine.is_some() || settings.assumes_engine {
-            let remote = &mut settings.options.listen_remote;
-            remote.get_or_insert_with(|| LISTEN_REMOTE.to_owned());
-        } else if settings.data_path.address.is_some() {
-            let text = "--data-path-addr needs --engine; other engines get it from `docker swarm join --data-path-addr`";
-            return Err(fail(
-                ErrorKind::MissingRequiredArgument,
-                text,
-                &["data-path-addr"],
-            ));
-        }
-        if settings.await_cluster
-            && (settings.options.join.is_some() || settings.options.token.is_some())
-        {
-            let text = "--await-cluster does not go with --join or a join token; leave these out and run `docker swarm join`, or add --await-cluster=false";
-            return Err(fail(
-                ErrorKind::ArgumentConflict,
-                text,
-                &["await-cluster", "join", "token"],
-            ));
-        }
-        settings.options.check_needs(&places)?;
-        settings
-            .address_pools
-            .check()
-            .map_err(|problem| fail(ErrorKind::InvalidValue, &problem, &POOL_OPTIONS))?;
-        settings.places = places;
-        Ok(settings)
-    }
-
     /// Returns the text of an error. It names the file and the line of the option that has caused it, if the file sets that option.
     #[must_use]
     pub fn explain(&self, error: &RunError) -> String {
@@ -222,15 +237,48 @@ impl Settings {
         format!("{error}{}", self.places.of(options))
     }
 
+    /// Returns the state directory.
+    pub(super) fn state_dir(&self) -> Result<PathBuf, NoDefaultPath> {
+        self.state_dir.clone().map_or_else(defaults::state_dir, Ok)
+    }
+
+    /// Returns the address to listen on.
+    pub(super) fn listen(&self) -> Result<SocketAddress, NoDefaultPath> {
+        self.listen.clone().map_or_else(defaults::socket, Ok)
+    }
+
+    /// Opens the remote port, if there is one.
+    pub(super) fn remote(&self) -> Result<Option<Remote>, RemoteError> {
+        let bind = |listen: &String| Remote::bind(listen, self.advertise.as_deref());
+        self.listen_remote.as_ref().map(bind).transpose()
+    }
+
+    /// Opens the port for metrics and health, if there is one.
+    pub(super) fn monitoring(&self) -> Result<Option<MonitoringPort>, RemoteError> {
+        let Some(address) = &self.listen_metrics else {
+            return Ok(None);
+        };
+        let failed = |source| RemoteError::Metrics {
+            address: address.clone(),
+            source,
+        };
+        MonitoringPort::bind(address).map(Some).map_err(failed)
+    }
+
+    /// Returns how long running requests get to finish at shutdown.
+    pub(super) const fn drain(&self) -> Duration {
+        Duration::from_secs(self.drain_seconds)
+    }
+
     /// Stores the settings that belong to the cluster, before the control loops start and engines join.
     pub(super) fn store_for_networks(&self, store: &Store<Orchestration>) -> Result<(), RunError> {
         self.address_pools.store(store)?;
-        self.data_path.store(store, self.options.join.is_some())
+        self.data_path.store(store, self.join.is_some())
     }
 
     /// Listens on the main socket.
     pub(super) fn bind(&self) -> Result<(UnixListener, SocketFile), RunError> {
-        let address = self.options.listen()?;
+        let address = self.listen()?;
         Ok(socket::bind_for(
             address.path(),
             self.socket_group.as_ref(),
@@ -244,82 +292,10 @@ impl Settings {
         options
     }
 
-    pub(super) fn limits(&self) -> ServerLimits {
-        let clients = self.options.limits;
-        ServerLimits {
-            clients,
-            workers_max: self.workers_max.unwrap_or(clients.connections_max),
-            drain: Some(self.options.drain()),
-        }
-    }
-}
-
-impl From<Options> for Settings {
-    fn from(options: Options) -> Self {
-        Self {
-            engine: None,
-            await_cluster: false,
-            places: Places::default(),
-            assumes_engine: false,
-            enrolled: JoinOptions::default(),
-            home: None,
-            docker_socket: None,
-            socket_group: None,
-            unlock_key_file: None,
-            listen_inspect: None,
-            election_timeout_ms: None,
-            address_pools: AddressPools::default(),
-            data_path: DataPath::default(),
-            options,
-            tool: None,
-            workers_max: None,
-            quota_mib: None,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_file_can_turn_waiting_on_and_the_command_line_off() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, "await-cluster = true").unwrap();
-        let config = format!("--config={}", file.path().display());
-        let read =
-            |line: &[&str]| Settings::read(["stated", &config].iter().chain(line).map(Into::into));
-        assert!(read(&[]).unwrap().await_cluster);
-        assert!(!read(&["--await-cluster=false"]).unwrap().await_cluster);
-        let error = read(&["--join=a:1"]).unwrap_err().to_string();
-        assert!(error.contains("does not go with --join"), "{error}");
-    }
-
-    #[test]
-    fn a_later_error_names_the_file_unless_the_command_line_has_replaced_its_value() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, "\nlog = \"a=b\"").unwrap();
-        let config = format!("--config={}", file.path().display());
-        for (other, is_named) in [("--requests-max=7", true), ("--log=c=d", false)] {
-            let settings = Settings::read(["stated", &config, other].map(Into::into)).unwrap();
-            let text = settings.explain(&settings.options.check().unwrap_err());
-            assert_eq!(text.ends_with(", line 2"), is_named, "{text}");
-        }
-    }
-
-    #[test]
-    fn a_limit_on_connections_applies_to_workers_unless_they_have_their_own() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, "connections-max = 2048").unwrap();
-        let config = format!("--config={}", file.path().display());
-        for (line, expected) in [
-            (&[][..], 16_384),
-            (&["--connections-max=2048"], 2_048),
-            (&[&*config], 2_048),
-            (&[&*config, "--workers-max=7"], 7),
-        ] {
-            let settings = Settings::read(["stated"].iter().chain(line).map(Into::into));
-            assert_eq!(settings.unwrap().limits().workers_max, expected, "{line:?}");
+    pub(super) const fn limits(&self) -> Limits {
+        Limits {
+            drain: Some(self.drain()),
+            ..self.limits
         }
     }
 }

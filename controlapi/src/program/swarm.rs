@@ -47,7 +47,7 @@ use super::unlock;
 
 /// Completes what a kill has interrupted. Then waits for the unlock key, if the state directory needs one.
 pub(super) fn begin(settings: &Settings, process: &mut Process) -> Result<Phase, RunError> {
-    let dir = settings.options.state_dir()?;
+    let dir = settings.state_dir()?;
     if !settings.await_cluster {
         if let Ok(Some(Enrollment {
             step: Step::Leaving(_),

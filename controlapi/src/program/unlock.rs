@@ -21,7 +21,7 @@ use super::settings::Settings;
 
 /// Returns the keys of the state directory, without asking anybody.
 pub(super) fn unattended(settings: &Settings) -> Result<Arc<Vault>, RunError> {
-    let path = settings.options.state_dir()?;
+    let path = settings.state_dir()?;
     let key = settings
         .unlock_key_file
         .as_deref()
@@ -51,7 +51,7 @@ pub(super) fn wait(
         Err(error @ RunError::WrongKey { .. }) => tracing::error!("{error}"),
         vault => return Ok(Phase::Serve(Start::from(vault?))),
     }
-    let (path, address) = (settings.options.state_dir()?, settings.options.listen()?);
+    let (path, address) = (settings.state_dir()?, settings.listen()?);
     process.open(settings)?;
     tracing::warn!("{LOCKED}");
     let command = format!(

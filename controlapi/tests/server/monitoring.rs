@@ -44,11 +44,9 @@ async fn metrics_and_health_are_served_over_http() {
     assert_eq!(status, "HTTP/1.1 404 Not Found");
     let (_, metrics) = get(&server, "/metrics");
     for line in [
-        "statehouse_service_objects 1",
         "store_objects{table=\"service\"} 1",
         "store_wedged 0",
         "statehouse_leader 1",
-        "statehouse_wedged 0",
         "statehouse_request_duration_seconds_count{method=\"/docker.swarmkit.v1.Control/CreateService\",code=\"Ok\"} 1",
         "statehouse_request_duration_seconds_count{method=\"/docker.swarmkit.v1.Control/CreateService\",code=\"AlreadyExists\"} 1",
     ] {

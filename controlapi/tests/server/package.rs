@@ -6,7 +6,7 @@ use std::process::Command;
 
 use clap::CommandFactory as _;
 use control_rpc::unlock_key;
-use controlapi::server::Settings;
+use controlapi::internal::Settings;
 
 const CONFIGURATION: &str = include_str!("../../package/stated.toml");
 const UNIT: &str = include_str!("../../package/stated.service");

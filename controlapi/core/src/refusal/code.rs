@@ -47,10 +47,10 @@ impl Refusal {
     #[must_use]
     pub fn code(&self) -> Code {
         match self {
-            Self::Invalid(invalid) if invalid.sizes().is_some() => Code::ResourceExhausted,
             Self::Invalid(invalid) => match invalid.code() {
                 validate::Code::InvalidArgument => Code::InvalidArgument,
                 validate::Code::PermissionDenied => Code::PermissionDenied,
+                validate::Code::ResourceExhausted { .. } => Code::ResourceExhausted,
                 validate::Code::Unimplemented => Code::Unimplemented,
             },
             Self::IngressAttachment { .. }

@@ -9,6 +9,7 @@
 
 use std::collections::HashMap;
 
+use control_rules as validate;
 use proposer::{AbortReason, HistoryError};
 use store_core::UpdateError;
 use tonic::codegen::http::HeaderMap;
@@ -105,8 +106,10 @@ fn details(refusal: &Refusal) -> ErrorDetails {
         ErrorDetails::with_error_info(reason, DOMAIN, facts)
     };
     match refusal {
-        Refusal::Invalid(invalid) if let Some([size, max]) = invalid.sizes() => {
-            info("TOO_LARGE", &[("size", size), ("max", max)])
+        Refusal::Invalid(invalid)
+            if let validate::Code::ResourceExhausted { size, max } = invalid.code() =>
+        {
+            info("TOO_LARGE", &[("size", &size), ("max", &max)])
         }
         Refusal::Invalid(invalid) => match invalid.field() {
             Some(field) => ErrorDetails::with_bad_request_violation(

@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use control_core::Refusal;
 use control_core::plumbing::{TOO_LARGE, keep_access};
 use control_rpc::statehouse::{RestoreRequest, RestoreResponse, WARNINGS_HEADER};
-use control_rules::Invalid;
+use control_rules::{Code, Invalid};
 use controlapi_manager::bootstrap::{bootstrap, is_complete};
 use proposer::{AbortReason, RestoreError};
 use prost::bytes::{Buf as _, Bytes};
@@ -104,9 +104,8 @@ pub(super) fn too_large(size: usize, max: usize) -> Refusal {
     let advice = format!(
         "the backup needs {size} bytes of the log, which takes {max} at most; nothing was changed. Stop the managers, and run `stated restore FILE` with an empty state directory"
     );
-    Invalid::argument(TOO_LARGE)
+    Invalid::new(Code::ResourceExhausted { size, max }, TOO_LARGE)
         .advise(advice)
-        .too_large(size, max)
         .into()
 }
 

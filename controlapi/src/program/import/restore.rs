@@ -20,7 +20,7 @@ use crate::program::unlock;
 pub(super) fn write(settings: &Settings, backup: &Path) -> Result<String, RunError> {
     let key = settings.unlock_key_file.as_deref().map(unlock::read_key);
     let key = key.transpose()?.map(Key::from);
-    let state_dir = settings.options.state_dir()?;
+    let state_dir = settings.state_dir()?;
     if backup.is_dir()
         && resolved(&state_dir)
             .is_ok_and(|it| resolved(backup).is_ok_and(|source| it.starts_with(source)))

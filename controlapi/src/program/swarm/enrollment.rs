@@ -115,25 +115,24 @@ impl Enrollment {
 
     /// Fills in the settings that the server's own options leave open.
     pub(super) fn apply(self, settings: &mut Settings) {
-        let options = &mut settings.options;
-        let own = options
+        let own = settings
             .listen_remote
             .take()
             .filter(|own| own != LISTEN_REMOTE);
         let listen = own.unwrap_or_else(|| self.listen.clone());
         // The advertised address belongs to the port with which it was given.
-        if listen == self.listen && options.advertise.is_none() {
-            options.advertise = self.advertise;
+        if listen == self.listen && settings.advertise.is_none() {
+            settings.advertise = self.advertise;
             if self.is_detected == Some(true)
-                && let Some(Ok(home)) = options.advertise.as_deref().map(str::parse::<SocketAddr>)
+                && let Some(Ok(home)) = settings.advertise.as_deref().map(str::parse::<SocketAddr>)
             {
                 let now = SocketAddr::new(addresses::detect_again(home.ip()), home.port());
-                (settings.home, options.advertise) = (Some(home.ip()), Some(now.to_string()));
+                (settings.home, settings.advertise) = (Some(home.ip()), Some(now.to_string()));
             }
         }
-        options.listen_remote = Some(listen);
+        settings.listen_remote = Some(listen);
         if let Step::Entering { join } = self.step {
-            options.join = join;
+            settings.join = join;
         }
         settings.enrolled = self.engine;
     }
@@ -142,7 +141,7 @@ impl Enrollment {
 /// Returns the settings, together with the options that the state directory remembers.
 pub(in crate::program) fn enrolled(settings: &Settings) -> Result<Settings, RunError> {
     let mut settings = settings.clone();
-    let dir = settings.options.state_dir()?;
+    let dir = settings.state_dir()?;
     if settings.await_cluster
         && let Some(stored) = Enrollment::read(&dir)?
     {
@@ -161,7 +160,7 @@ pub(in crate::program) fn enrolled(settings: &Settings) -> Result<Settings, RunE
 
 /// Records that this server has become a member of its cluster.
 pub(in crate::program) fn entered(settings: &Settings) -> Result<(), RunError> {
-    let dir = settings.options.state_dir()?;
+    let dir = settings.state_dir()?;
     if settings.await_cluster
         && let Some(mut enrollment) = Enrollment::read(&dir)?
         && enrollment.step != Step::Member
@@ -231,8 +230,8 @@ mod tests {
             let enrollment: Enrollment =
                 serde_json::from_str(RECORDED.lines().next().unwrap()).unwrap();
             enrollment.apply(&mut settings);
-            assert_eq!(settings.options.listen_remote.unwrap(), listen, "{line}");
-            assert_eq!(settings.options.advertise.as_deref(), advertise, "{line}");
+            assert_eq!(settings.listen_remote.unwrap(), listen, "{line}");
+            assert_eq!(settings.advertise.as_deref(), advertise, "{line}");
         }
     }
 }

@@ -98,7 +98,7 @@ fn continue_alone(settings: &Settings, vault: &Arc<Vault>, init: &Init) -> Resul
     if has_listen || node.advertise.is_some() {
         let mut settings = settings.clone();
         if let Some(old) = old.as_ref().filter(|_| !has_listen) {
-            let listen = &mut settings.options.listen_remote;
+            let listen = &mut settings.listen_remote;
             listen.take_if(|own| own == LISTEN_REMOTE);
             listen.get_or_insert_with(|| old.listen.clone());
         }

@@ -65,7 +65,7 @@ pub(in crate::program) fn leave(
     if let Some(docker) = process.translator() {
         docker.detach();
     }
-    let dir = settings.options.state_dir()?;
+    let dir = settings.state_dir()?;
     let plan = process.runtime.block_on(record(settings, &departure));
     // If a client's request cannot even begin, the server goes on as before.
     let goes_on = plan.is_err() && departure.reply.is_some() && departure.failure.is_none();
@@ -98,11 +98,10 @@ pub(in crate::program) fn leave(
 
 /// Makes the departure durable, unless one is recorded already. From then on, every start completes it.
 pub(super) async fn record(settings: &Settings, departure: &Departure) -> Result<Plan, RunError> {
-    let dir = settings.options.state_dir()?;
-    let own = &settings.options;
+    let dir = settings.state_dir()?;
     let mut enrollment = Enrollment::read(&dir)?.unwrap_or_else(|| {
-        let listen = own.listen_remote.as_deref().unwrap_or(LISTEN_REMOTE);
-        Enrollment::new(listen.to_owned(), own.advertise.clone())
+        let listen = settings.listen_remote.as_deref().unwrap_or(LISTEN_REMOTE);
+        Enrollment::new(listen.to_owned(), settings.advertise.clone())
     });
     if let Step::Leaving(plan) = enrollment.step {
         return Ok(plan);

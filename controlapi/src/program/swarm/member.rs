@@ -86,7 +86,7 @@ impl Member<'_> {
     /// Returns what follows after the cluster has removed this manager. Its engine may still be a worker.
     pub(in crate::program) fn removed(&self, reason: String) -> Result<Phase, RunError> {
         if !self.settings.await_cluster {
-            let path = self.settings.options.state_dir()?;
+            let path = self.settings.state_dir()?;
             return Err(RunError::Removed { path, reason });
         }
         tracing::warn!("this manager was removed from its cluster ({reason})");

@@ -23,7 +23,6 @@ pub(super) fn for_manager(
     node: &NodeOptions,
     other: Option<IpAddr>,
 ) -> Result<(Enrollment, Remote), ChangeError> {
-    let own = &settings.options;
     let wrong_listen = |problem| {
         ChangeError::invalid(format!(
             "listen address must be an IP address or network interface (with optional port number); {problem}"
@@ -37,8 +36,8 @@ pub(super) fn for_manager(
         .transpose()
         .map_err(wrong_listen)?
         .map(|address| address.to_string());
-    let [given, asked] =
-        [own.listen_remote.clone(), listen].map(|listen| listen.filter(|it| it != LISTEN_REMOTE));
+    let [given, asked] = [settings.listen_remote.clone(), listen]
+        .map(|listen| listen.filter(|it| it != LISTEN_REMOTE));
     let listen = agreed("--listen-remote", given, asked)?;
     let port = listen
         .as_deref()
@@ -50,7 +49,7 @@ pub(super) fn for_manager(
         .as_deref()
         .map(|text| advertised(text, port))
         .transpose()?;
-    let mut advertise = agreed("--advertise", own.advertise.clone(), asked)?;
+    let mut advertise = agreed("--advertise", settings.advertise.clone(), asked)?;
     let is_everywhere = listen.as_deref().is_none_or(|listen| {
         listen
             .parse()

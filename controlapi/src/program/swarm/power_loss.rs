@@ -48,7 +48,7 @@ pub(in crate::program) fn serve(dir: &Path) -> String {
         .expect("a certificate")
         .identity
         .node;
-    let remote = settings.options.remote().unwrap().unwrap();
+    let remote = settings.remote().unwrap().unwrap();
     let store = open::member(
         &settings,
         &vault,
@@ -68,7 +68,7 @@ pub(in crate::program) fn serve(dir: &Path) -> String {
 }
 
 fn init(settings: &Settings) {
-    let remote = settings.options.remote().unwrap().unwrap();
+    let remote = settings.remote().unwrap().unwrap();
     let mut enrollment = Enrollment::new(remote.address().to_owned(), None);
     enrollment.step = Step::Entering { join: None };
     let started = prepare::directory(settings, &enrollment, remote, |vault| {

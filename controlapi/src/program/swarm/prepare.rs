@@ -17,7 +17,7 @@ use crate::program::unlock;
 
 /// Fails unless this machine can enter a cluster. Returns the node ID of its engine, if that is a worker already.
 pub(super) async fn check(settings: &Settings) -> Result<Option<String>, ChangeError> {
-    let dir = settings.options.state_dir().map_err(ChangeError::failed)?;
+    let dir = settings.state_dir().map_err(ChangeError::failed)?;
     if state_files::exist(&dir).map_err(ChangeError::failed)? {
         return Err(ChangeError::unavailable(format!(
             "This node is already part of a swarm. {} has got a state while the server was waiting; restart the server to serve it",
@@ -46,7 +46,7 @@ pub(super) fn directory(
     remote: Remote,
     fill: impl FnOnce(&Arc<Vault>) -> Result<(), ChangeError>,
 ) -> Result<Start, ChangeError> {
-    let path = settings.options.state_dir().map_err(ChangeError::failed)?;
+    let path = settings.state_dir().map_err(ChangeError::failed)?;
     // Another process may have written a state while this one was talking to the cluster.
     if state_files::exist(&path).map_err(ChangeError::failed)? {
         return Err(ChangeError::failed(RunError::NotEmpty { path }));

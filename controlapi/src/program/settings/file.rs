@@ -13,11 +13,11 @@ use toml::{Spanned, Value};
 
 /// The file and the line of each option that the file sets, by the option's name.
 #[derive(Clone, Debug, Default)]
-pub(in crate::program) struct Places(pub(super) BTreeMap<String, (Id, String)>);
+pub(super) struct Places(pub(super) BTreeMap<String, (Id, String)>);
 
 impl Places {
     /// Returns a line for each of these options that the file sets, to be appended to an error.
-    pub(in crate::program) fn of(&self, options: &[&str]) -> String {
+    pub(super) fn of(&self, options: &[&str]) -> String {
         let line = |name: &&str| Some(format!("\n`{name}` is set in {}", self.0.get(*name)?.1));
         options.iter().filter_map(line).collect()
     }
@@ -103,25 +103,25 @@ pub(super) fn with_defaults(
 
 #[cfg(test)]
 mod tests {
-    use crate::server::Options;
+    use crate::program::settings::Settings;
 
-    fn read(file: &str, line: &[&str]) -> Result<Options, String> {
+    fn read(file: &str, line: &[&str]) -> Result<Settings, String> {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("stated.toml");
         std::fs::write(&path, file).unwrap();
         let mut whole = vec!["stated", "--config", path.to_str().unwrap()];
         whole.extend(line);
-        Options::read(whole.into_iter().map(Into::into)).map_err(|error| error.to_string())
+        Settings::read(whole.into_iter().map(Into::into)).map_err(|error| error.to_string())
     }
 
     #[test]
     fn the_command_line_has_priority_over_the_file() {
         let file =
             "listen-remote = \"0.0.0.0:2377\"\njoin = \"a:1\"\ntoken = \"t\"\nrequests-max = 7";
-        let options = read(file, &["--join", "b:2"]).unwrap();
-        assert_eq!(options.listen_remote.as_deref(), Some("0.0.0.0:2377"));
-        assert_eq!(options.join.as_deref(), Some("b:2"));
-        assert_eq!(options.limits.requests_max, 7);
+        let settings = read(file, &["--join", "b:2"]).unwrap();
+        assert_eq!(settings.listen_remote.as_deref(), Some("0.0.0.0:2377"));
+        assert_eq!(settings.join.as_deref(), Some("b:2"));
+        assert_eq!(settings.limits.requests_max, 7);
     }
 
     #[test]

@@ -71,8 +71,7 @@ pub mod plumbing {
     pub use crate::refusal::text::{TEXT_BYTES_MAX, shortened};
     pub use crate::removal::remove_node;
     pub use crate::revocations::{
-        RECORD_PREFIX, forget as forget_records, has_earlier_manager, has_records, is_revoked,
-        list as list_records,
+        RECORD_PREFIX, forget as forget_records, has_records, is_revoked, list as list_records,
     };
     pub use crate::roles::{is_demoted, is_to_be_worker};
     pub use crate::runtime::{Runtime, Value, Work};

@@ -7,10 +7,9 @@
 //! A revocation ends a week after its certificate. But the clock may be ahead, so an ended revocation only returns from the list to a
 //! record. There it stays in force, and is listed again after a correction. The leader deletes it once its clock has agreed for hours.
 //!
-//! # Earlier releases
-//! A record is an extension, because release 0.2.2 can store those, and no request lists them. That release enforces only the list. So
-//! nothing waits while one of its managers could lead, the certificates of managers and operators never wait, and the leader lists the
-//! records every minute and before it stops.
+//! # Records
+//! A record is an extension, which no request lists. The leader moves the records into the list every minute. The revocations of managers
+//! and operators go straight into the list if the transaction has room.
 
 use std::mem::replace;
 use std::sync::Arc;
@@ -19,11 +18,11 @@ use std::time::SystemTime;
 use prost::Message as _;
 use prost_types::Timestamp;
 use store_core::{Query, Read, Store, WriteTx};
-use store_objects::pairing::{PROGRAM, is_manager_process};
+use store_objects::pairing::is_manager_process;
 use store_objects::wire::{
     Annotations, BlacklistedCertificate, Cluster, Extension, Node, NodeRole,
 };
-use store_objects::{Annotated as _, Id, Orchestration, extension, node};
+use store_objects::{Annotated as _, Id, Orchestration, extension};
 
 use crate::authority;
 use crate::cluster::{CLUSTER_NAME, cluster_object};
@@ -41,8 +40,6 @@ const LISTED_MAX: usize = 20_000;
 const ENTRY_BYTES: usize = 24;
 /// How long a revocation is kept after the certificate has expired, because clocks differ.
 const KEPT_SECONDS: i64 = 7 * 24 * 60 * 60;
-/// The version that the managers of releases 0.2.1 and 0.2.2 report.
-const VERSION_WITHOUT_RECORDS: &str = "0.2.0";
 
 /// Whether the certificates of a node are revoked.
 pub fn is_revoked(state: &impl Read<Schema = Orchestration>, node: &str) -> bool {
@@ -77,8 +74,7 @@ pub(crate) fn revoke(
     let expiry = issued.and_then(|issued| authority::expiry(&issued.certificate));
     let cluster = cluster_object(tx)?;
     let listed = cluster.blacklisted_certificates.len();
-    let is_due =
-        || (tx.count(records()) + 1) * ENTRIES_PER_REVOCATION > listed || has_earlier_manager(tx);
+    let is_due = || (tx.count(records()) + 1) * ENTRIES_PER_REVOCATION > listed;
     if (may_manage(node) || listed < LISTED_MAX && is_due())
         && tx.bytes() + cluster.encoded_len() < object_bytes_max(tx)
     {
@@ -232,14 +228,6 @@ fn may_manage(node: &Node) -> bool {
     node.role == manager
         || is_manager_process(node)
         || certificate.is_some_and(|certificate| certificate.role == manager)
-}
-
-/// Whether a manager that does not know records could lead. Only the leader handles the requests of workers.
-pub fn has_earlier_manager(state: &impl Read<Schema = Orchestration>) -> bool {
-    let managers = state.find(node::BY_ROLE.eq(&NodeRole::Manager.into()));
-    managers
-        .filter_map(|node| node.description.as_ref()?.engine.as_ref())
-        .any(|engine| engine.engine_version.strip_prefix(PROGRAM) == Some(VERSION_WITHOUT_RECORDS))
 }
 
 #[cfg(test)]

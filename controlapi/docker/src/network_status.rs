@@ -8,7 +8,7 @@ use store_objects::wire::{GetNetworkRequest, IpamConfig, Network};
 use crate::control::Control;
 use crate::error::Result;
 
-/// Returns `None` if the cluster manages no addresses of the network, or if a manager of release 0.2.6 answers.
+/// Returns `None` if the cluster manages no addresses of the network.
 pub(crate) async fn of(control: &Control, network: &Network) -> Result<Option<Value>> {
     let Some(ipam) = network
         .ipam

@@ -1,7 +1,7 @@
 //! Keeps this manager's state directory encrypted with the cluster's unlock key.
 //!
 //! A new key is *unseen* until a client has received it. Meanwhile, a directory uses the new key, but also opens as it did before
-//! (`previous_keys.rs`). The key's Lamport time says whether it is unseen; release 0.2.2 takes every time but 0 as seen.
+//! (`previous_keys.rs`). The key's Lamport time says whether it is unseen.
 //!
 //! Release 0.2.1 created unlock keys, but never used or showed them. Such legacy keys lock nothing; their Lamport time is 0.
 

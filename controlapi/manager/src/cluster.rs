@@ -24,8 +24,8 @@ use super::transport;
 pub const STREAM_WINDOW: u32 = 64 << 10;
 /// The largest window of HTTP/2 (RFC 9113, section 6.9.1).
 pub const WINDOW_MAX: u32 = u32::MAX >> 1;
-/// Limit for the headers of another manager's response. Release 0.2.4 names every node whose logs are missing in a status, and headers far
-/// beyond the limit close the connection.
+/// Limit for the headers of another manager's response. The warnings of a restore take up to 1 MiB, and headers far beyond the limit close
+/// the connection.
 const HEADER_BYTES_MAX: u32 = 16 << 20;
 /// Timeout for a new connection to another manager.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);

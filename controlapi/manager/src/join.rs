@@ -83,14 +83,6 @@ pub enum JoinError {
         /// The address.
         address: String,
     },
-    /// The token is the one for workers, and a leader of an earlier release has accepted it.
-    #[error(
-        "this is the token for workers; `statectl cluster join-token manager` prints the right one, and `statectl node rm {node}` removes the node that this attempt has created"
-    )]
-    Worker {
-        /// The id of the new node.
-        node: String,
-    },
     /// The cluster rejects this server.
     #[error("the cluster at {address} rejects this server: {reason}")]
     Rejected {
@@ -151,10 +143,10 @@ pub async fn certificate(address: &str, token: &str) -> Result<Credentials, Join
     let issued = timeout(CERTIFICATE_MAX, issued(channel, token, &root)).await;
     let issued = issued.unwrap_or_else(|_| Err(Status::unavailable("it issues no certificate")));
     let credentials = issued.map_err(|status| rejected(address, &status))??;
-    let identity = &credentials.identity;
-    if !identity.roles.iter().any(|role| role == MANAGER) {
-        let node = identity.node.clone();
-        return Err(JoinError::Worker { node });
+    let roles = &credentials.identity.roles;
+    if !roles.iter().any(|role| role == MANAGER) {
+        let problem = "the cluster has issued one without the role of a manager";
+        return Err(JoinError::Certificate(problem.to_owned()));
     }
     Ok(credentials)
 }

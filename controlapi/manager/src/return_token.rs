@@ -10,23 +10,9 @@ use control_authority::{derived_token, is_same_token};
 use control_core::plumbing::cluster_object;
 use store_core::Read;
 use store_objects::Orchestration;
-use store_objects::pairing::PROGRAM;
 use store_objects::wire::Node;
 
 use super::pairs::paired_engines;
-
-/// The releases with several managers that refuse such a token.
-const EARLIER: [&str; 5] = ["0.2.0", "0.2.1", "0.2.2", "0.2.3", "0.2.4"];
-
-/// Whether a manager accepts these tokens when it leads.
-pub fn is_known_to(manager: &Node) -> bool {
-    let engine = manager
-        .description
-        .as_ref()
-        .and_then(|known| known.engine.as_ref());
-    let release = engine.and_then(|engine| engine.engine_version.strip_prefix(PROGRAM));
-    release.is_some_and(|release| !EARLIER.contains(&release))
-}
 
 /// Returns the token of a paired engine.
 pub fn of(state: &impl Read<Schema = Orchestration>, engine: &Node) -> Option<String> {

@@ -3,14 +3,14 @@
 use std::mem::replace;
 use std::time::Duration;
 
-use control_core::plumbing::{forget_records, has_earlier_manager, has_records, list_records};
+use control_core::plumbing::{forget_records, has_records, list_records};
 use store_core::Store;
 use store_objects::Orchestration;
 use tokio::time::sleep;
 
 use super::background::write_each;
 
-/// How often the leader looks for managers that do not know records, and after how many looks it lists the records anyway.
+/// How often the leader checks whether its clock was set back, and after how many checks it lists the records anyway.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CHECKS_PER_LISTING: usize = 60;
 /// A revocation is deleted once it has ended by all readings of the clock in so many checks, which take six hours.
@@ -24,7 +24,7 @@ pub async fn keep_listed(store: Store<Orchestration>) {
         let now = store.now();
         let was_set_back = now < replace(&mut last, now);
         let is_due = check % CHECKS_PER_LISTING == 0 || was_set_back;
-        if (is_due || has_earlier_manager(&store.view()))
+        if is_due
             && has_records(&store)
             && !write_each(&store, &[()], |tx, ()| list_records(tx)).await
         {

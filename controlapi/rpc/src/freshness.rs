@@ -1,4 +1,4 @@
-//! How new the state must be that answers a read. A manager of release 0.2.4 ignores this, and answers from its own copy.
+//! How new the state must be that answers a read.
 
 use tonic::codegen::http::{HeaderMap, HeaderValue};
 use tonic::metadata::MetadataMap;

@@ -1,10 +1,9 @@
 //! Changes both nodes of a machine, its manager and its engine, in one transaction. So a request that is refused changes neither.
 //!
-//! The request is for one node, and a header names the other. A leader of release 0.2.2 ignores the header, and does not confirm it. The
-//! other node then gets a request of its own.
+//! The request is for one node, and a header names the other.
 
 use store_objects::wire::{
-    Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNodeRequest, UpdateNodeResponse,
+    Node, NodeRole, RemoveNodeRequest, UpdateNodeRequest, UpdateNodeResponse,
 };
 use tonic::transport::Channel;
 use tonic::{Request, Status};
@@ -17,7 +16,7 @@ pub const PROMOTE_HEADER: &str = "statehouse-also-promote";
 pub const DEMOTE_HEADER: &str = "statehouse-also-demote";
 /// Header of `RemoveNode` with the id of a node that is also to be removed.
 pub const REMOVE_HEADER: &str = "statehouse-also-remove";
-/// Header of the responses of a leader that reads the other headers.
+/// Header of the leader's responses. Without it, a client of release 0.2.14 sends a second request for the other node.
 pub const CONFIRMATION_HEADER: &str = "statehouse-also-done";
 
 /// Updates the node of an engine, and gives the manager on its machine a role.
@@ -30,8 +29,7 @@ pub async fn update(
     manager: &Node,
     role: NodeRole,
 ) -> Result<UpdateNodeResponse, Status> {
-    let spec = manager.spec.clone().unwrap_or_default();
-    if spec.desired_role() == role {
+    if manager.spec.clone().unwrap_or_default().desired_role() == role {
         return Ok(control.update_node(engine).await?.into_inner());
     }
     let header = match role {
@@ -39,19 +37,7 @@ pub async fn update(
         NodeRole::Worker => DEMOTE_HEADER,
     };
     let request = with_header(engine, header, &manager.id)?;
-    let response = control.update_node(request).await?;
-    if !response.metadata().contains_key(CONFIRMATION_HEADER) {
-        let request = UpdateNodeRequest {
-            node_id: manager.id.clone(),
-            node_version: manager.meta.and_then(|meta| meta.version),
-            spec: Some(NodeSpec {
-                desired_role: role.into(),
-                ..spec
-            }),
-        };
-        control.update_node(request).await?;
-    }
-    Ok(response.into_inner())
+    Ok(control.update_node(request).await?.into_inner())
 }
 
 /// Removes the nodes of a demoted manager and of the engine on its machine.
@@ -64,16 +50,12 @@ pub async fn remove(
     engine: &str,
     force: bool,
 ) -> Result<(), Status> {
-    let removal = |id: &str| RemoveNodeRequest {
-        node_id: id.to_owned(),
+    let removal = RemoveNodeRequest {
+        node_id: manager.to_owned(),
         force,
     };
-    let request = with_header(removal(manager), REMOVE_HEADER, engine)?;
-    let response = control.remove_node(request).await?;
-    if !response.metadata().contains_key(CONFIRMATION_HEADER) {
-        control.remove_node(removal(engine)).await?;
-    }
-    Ok(())
+    let request = with_header(removal, REMOVE_HEADER, engine)?;
+    control.remove_node(request).await.map(drop)
 }
 
 fn with_header<M>(message: M, name: &'static str, id: &str) -> Result<Request<M>, Status> {

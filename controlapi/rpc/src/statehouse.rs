@@ -24,11 +24,11 @@ pub const NON_VOTER_HEADER: &str = "statehouse-non-voter";
 pub const QUOTA_HEADER: &str = "statehouse-over-quota";
 
 /// Header of `Store.Restore` and `Backup.Check`. In a request, with any value, it asks what the restore stops. The response then has it
-/// with one line of UTF-8 for each warning, and up to 1 MiB. It is empty if there are no warnings. Release 0.2.6 ignores it.
+/// with one line of UTF-8 for each warning, and up to 1 MiB. It is empty if there are no warnings.
 pub const WARNINGS_HEADER: &str = "statehouse-warnings-bin";
 
 /// Header of `Control.GetNetwork`. In a request, with any value, it asks how many addresses tasks, nodes and services have. The response
-/// then has it with `IN_SUBNET/IN_RANGE` for each of the network's `ipam.configs`, separated by commas. Release 0.2.6 ignores it.
+/// then has it with `IN_SUBNET/IN_RANGE` for each of the network's `ipam.configs`, separated by commas.
 pub const ADDRESSES_HEADER: &str = "statehouse-addresses";
 
 /// Shows the number of bytes, because a saved state contains secrets.

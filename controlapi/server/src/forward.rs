@@ -55,7 +55,6 @@ use controlapi_services::term::Validity;
 use self::connections::Connections;
 use self::sendable::Sendable;
 use super::caller::Sender;
-use super::limits::Limits;
 use super::local_copy::LocalCopy;
 use super::routes::{Answer, Routes, refuse};
 
@@ -86,7 +85,7 @@ const ANYWHERE: [&str; 5] = [
     "/statehouse.v1.Store/Status",
 ];
 
-/// Header of a forwarded request with the term for which it is sent. Release 0.2.6 ignores it.
+/// Header of a forwarded request with the term for which it is sent.
 const TERM_HEADER: &str = "statehouse-term";
 
 /// How long a request waits for a leader. Electing one usually takes two seconds.
@@ -120,13 +119,12 @@ impl Forward {
         cluster: &Cluster,
         demotion: &Demotion,
         aborted: Option<Shutdown>,
-        limits: &Limits,
     ) -> Self {
         Self {
             routes,
             copy: Arc::new(LocalCopy::new(store.clone())),
             store,
-            connections: Connections::new(cluster.clone(), limits),
+            connections: Connections::new(cluster.clone()),
             cluster: cluster.clone(),
             demotion: demotion.clone(),
             aborted,

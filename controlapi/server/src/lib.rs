@@ -264,7 +264,7 @@ async fn serving(
         .with(grpc_health.max_decoding_message_size(NAME_BYTES_MAX))
         .with(reflection()?.max_decoding_message_size(NAME_BYTES_MAX));
     let roles = Roles::new(store.clone(), cluster.clone(), demotion.clone());
-    let forward = Forward::new(routes, store, &cluster, demotion, aborted, &limits);
+    let forward = Forward::new(routes, store, &cluster, demotion, aborted);
     background.spawn(Arc::clone(&forward.copy).track(cluster.clone()).boxed());
     let pipeline = Arc::new(RequestPipeline {
         times,

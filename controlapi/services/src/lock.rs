@@ -13,7 +13,7 @@ use store_core::{Store, Version};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 /// Time for another manager to convert its directory: less than the 30 seconds that `statectl` waits.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
@@ -100,14 +100,10 @@ async fn ask(
                 .await,
         )
     };
-    let problem = match timeout(ANSWER_MAX, answer).await {
-        Ok(Some(Ok(answer))) => return answer.into_inner().warnings,
-        Ok(Some(Err(status))) if status.code() == Code::Unimplemented => {
-            "runs a release that encrypts nothing; upgrade it"
-        }
-        _ => {
-            "does not answer, and may be locked; its directory stays as it was, so keep any earlier unlock key until it is back"
-        }
-    };
-    vec![format!("manager {node} ({address}) {problem}")]
+    if let Ok(Some(Ok(answer))) = timeout(ANSWER_MAX, answer).await {
+        return answer.into_inner().warnings;
+    }
+    vec![format!(
+        "manager {node} ({address}) does not answer, and may be locked; its directory stays as it was, so keep any earlier unlock key until it is back"
+    )]
 }

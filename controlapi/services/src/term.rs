@@ -21,8 +21,6 @@ pub struct Validity {
 
 impl Validity {
     /// Returns the validity of a request that arrives now. `None` if this manager does not lead, or leads another term than `sent_for`.
-    ///
-    /// Managers of release 0.2.6 name no term.
     pub fn at_arrival(store: &Store<Orchestration>, sent_for: Option<Term>) -> Option<Self> {
         let term = store.leading_term()?;
         sent_for.is_none_or(|sent| sent == term).then(|| Self {

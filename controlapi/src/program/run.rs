@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::CommandFactory as _;
-use control_core::plumbing::{has_records, list_records};
 use control_rpc::{SocketAddress, defaults};
 use controlapi_manager::cluster::{Cluster, Leader};
 use controlapi_server::inspect::InspectPort;
@@ -170,7 +169,6 @@ fn serve_store(
         if let Ok(Phase::Leave(departure)) = &next {
             swarm::release_engine(settings, departure).await;
         }
-        list_revocations(&store).await;
         shut_down(process, manager.cluster(), next, end, serving, settings.drain()).await
     });
     // Aborts the remaining requests, so that nothing is written while the log closes, or after the next phase has moved the files.
@@ -260,14 +258,6 @@ async fn reload_log_filter<S>(mut hangup: Signal, current: reload::Handle<EnvFil
                 tracing::warn!("cannot read the options again, so nothing changes: {error}");
             }
         }
-    }
-}
-
-/// Completes the list of revoked certificates, because the next start may be one of a release that reads only the list.
-async fn list_revocations(store: &Store<Orchestration>) {
-    if has_records(store) {
-        // Fails on a follower. The leader lists the records.
-        let _ = timeout(CLOSE_MAX, store.update_async(list_records)).await;
     }
 }
 

@@ -13,7 +13,7 @@ use control_rpc::statehouse::{RestoreRequest, WARNINGS_HEADER};
 use proposer::backup::is_sealed;
 use tokio::time::interval;
 use tonic::metadata::{MetadataMap, MetadataValue};
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 use crate::age::Age;
 use crate::autolock;
@@ -71,12 +71,7 @@ impl Restore {
 
     async fn check(&self, session: &mut Session<'_>, file: File) -> Result<(), Error> {
         let client = &mut session.client.backup;
-        let check = async |parts| {
-            client.check(request(parts)).await.map_err(|status| match status.code() {
-            Code::Unimplemented => Status::unimplemented("the server is too old to check a backup; ask one of release 0.2.3 or later"),
-            _ => status,
-        })
-        };
+        let check = async |parts| client.check(request(parts)).await;
         let progress = Progress::new(&mut *session.err, "checking");
         let checked = self.send(file, progress, check).await?;
         let objects = checked.get_ref().objects;
@@ -158,10 +153,8 @@ fn request(parts: Parts) -> Request<tokio_stream::Iter<Parts>> {
 /// Prints what the restore stops, according to the headers of the response.
 fn warn(session: &mut Session<'_>, headers: &MetadataMap) -> Result<(), Error> {
     let warnings = headers.get_bin(WARNINGS_HEADER);
-    let Some(warnings) = warnings.and_then(|lines| lines.to_bytes().ok()) else {
-        return session.note("warning: the server is too old to say which nodes, containers and certificates the restore affects; release 0.2.7 does");
-    };
-    String::from_utf8_lossy(&warnings)
+    let warnings = warnings.and_then(|lines| lines.to_bytes().ok());
+    String::from_utf8_lossy(&warnings.unwrap_or_default())
         .lines()
         .try_for_each(|line| session.note(&format!("warning: {}", printable(line))))
 }

@@ -193,7 +193,7 @@ async fn managers_reveal_nothing_and_need_their_key() {
     let with_key = ["--unlock-key-file".to_owned(), file];
     let forced = force.args(&with_key).output().unwrap();
     assert!(forced.status.success(), "{forced:?}");
-    // Release 0.2.9 read the key twice, so a pipe kept it from serving.
+    // A pipe can be read only once.
     let pipe = with_key[1].clone();
     let key = fs::read(&pipe).unwrap();
     fs::remove_file(&pipe).unwrap();

@@ -32,17 +32,13 @@ const OTHER_CLUSTER: &str = "OTHER_CLUSTER";
 const DEMOTED: &str = "DEMOTED";
 /// The reason of an error that says: the certificate belongs to a node that was removed.
 const REMOVED: &str = "REMOVED";
-/// How leaders up to release 0.2.4 end that error, after the id of the node. They give no reason.
-const REMOVED_WITHOUT_REASON: &str = "was removed from swarm";
 
 /// Whether a response says that `node` was removed.
 #[must_use]
 pub fn is_removal_of(status: &Status, node: &str) -> bool {
-    if let Some(info) = status.get_details_error_info() {
-        return info.reason == REMOVED && info.metadata.get("node").is_some_and(|id| id == node);
-    }
-    let text = format!("node {node} {REMOVED_WITHOUT_REASON}");
-    status.code() == Code::PermissionDenied && status.message().contains(&text)
+    status.get_details_error_info().is_some_and(|info| {
+        info.reason == REMOVED && info.metadata.get("node").is_some_and(|id| id == node)
+    })
 }
 
 /// Returns the version of the state in which `node` is demoted, if a response says so.

@@ -176,8 +176,7 @@ async fn names_task_of_service(control: &Control, error: &Error) -> bool {
     !task.is_ok_and(|task| task.service_id.is_empty())
 }
 
-/// Returns the ID of the task that keeps a network from being removed. The error may come from a leader of an earlier release, which names
-/// the task only in the message.
+/// Returns the ID of the task that keeps a network from being removed. The error names the task only in its message.
 fn blocking_task(message: &str) -> Option<&str> {
     let (_, user) = message.split_once(&format!(" {IN_USE_BY} {} ", Task::KIND))?;
     user.split(';').next()

@@ -22,7 +22,7 @@ use super::connection::Stamp;
 use super::diagnosis::{Diagnosis, Problem, Situation, has_state, read_certificate};
 use super::{Engine, EngineError, Info, JoinOptions, Swarm};
 use crate::addresses::resolve;
-use crate::cluster::{Leader, Member};
+use crate::cluster::Member;
 use crate::pairs::{Claimed, paired_engines};
 use crate::socket_mounts::socket_id;
 use crate::{Manager, return_token};
@@ -124,7 +124,7 @@ impl<'a> Keeper<'a> {
             let view = self.store.view_latest().await.ok()?;
             let token = self
                 .former_node(&view, &info, memory)
-                .and_then(|node| self.return_token(&view, node));
+                .and_then(|node| return_token(&view, node));
             let token = token.unwrap_or_else(|| worker_token(&view));
             let joined = self.engine.join_own(&own, &token, &self.options).await;
             info = match joined.and(self.engine.info().await) {
@@ -222,7 +222,7 @@ impl<'a> Keeper<'a> {
         let view = self.store.partial_view();
         let token = view
             .get::<Node>(Id::new(id))
-            .and_then(|node| self.return_token(&view, node));
+            .and_then(|node| return_token(&view, node));
         is_unchanged && token.is_some() && !self.is_in_state(memory, State::Ready)
     }
 
@@ -259,17 +259,12 @@ impl<'a> Keeper<'a> {
             memory.node.as_ref() == Some(&node.id) || hostname == Some(&info.hostname)
         })
     }
+}
 
-    /// Returns `None` unless the leader would accept the token: it must know the pair, and have a release that knows such tokens.
-    fn return_token(&self, view: &Snapshot<Orchestration>, engine: &Node) -> Option<String> {
-        pairing::manager_of(engine)?;
-        if let Leader::At { node, .. } = self.manager.cluster().leader()
-            && !return_token::is_known_to(view.get::<Node>(Id::new(&node))?)
-        {
-            return None;
-        }
-        return_token::of(view, engine)
-    }
+/// Returns `None` unless the leader would accept the token: it must know the pair.
+fn return_token(view: &Snapshot<Orchestration>, engine: &Node) -> Option<String> {
+    pairing::manager_of(engine)?;
+    return_token::of(view, engine)
 }
 
 /// Returns the token with which a new engine joins.

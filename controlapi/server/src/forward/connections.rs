@@ -45,14 +45,12 @@ use super::padding::padded;
 use super::relayed::{Relayed, read_ahead};
 use crate::caller::Caller;
 use crate::deadline;
-use crate::limits::{Limits, MEMBER_REQUESTS};
+use crate::limits::MEMBER_REQUESTS;
 use crate::requests::{HEADER_BYTES, is_stream};
 
 /// The connections to the current leader.
 pub(super) struct Connections {
     cluster: Cluster,
-    /// Requests per connection. The leader lets further ones wait, perhaps behind streams that never end.
-    requests_max: usize,
     lanes: [Mutex<Open>; Lane::COUNT],
 }
 
@@ -82,11 +80,9 @@ pub(super) struct Connection {
 }
 
 impl Connections {
-    pub(super) fn new(cluster: Cluster, limits: &Limits) -> Self {
+    pub(super) fn new(cluster: Cluster) -> Self {
         Self {
             cluster,
-            // A leader of release 0.2.4 applies its own option to followers, too.
-            requests_max: limits.connection_requests_max.min(MEMBER_REQUESTS) as usize,
             lanes: Default::default(),
         }
     }
@@ -118,7 +114,8 @@ impl Connections {
             .retain(|(_, requests)| *requests < lane.requests_in_life());
         for (connection, requests) in &mut open.connections {
             let unread = connection.cancelled.unread();
-            if connection.requests() + unread < self.requests_max {
+            // The leader lets further requests wait, perhaps behind streams that never end.
+            if connection.requests() + unread < MEMBER_REQUESTS as usize {
                 *requests += 1;
                 return Ok(connection.clone());
             }

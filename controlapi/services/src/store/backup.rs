@@ -1,6 +1,6 @@
 //! The `statehouse.v1.Backup` service: checks a saved state without restoring it.
 //!
-//! It is a service of its own, because an earlier release would ignore an option of `Restore`, and replace the state.
+//! It is a service of its own, because a server that ignored an option of `Restore` would replace the state.
 
 use std::cell::Cell;
 use std::io::{self, Read};

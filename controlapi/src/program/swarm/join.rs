@@ -131,12 +131,6 @@ async fn certificate(request: &Join) -> Result<(String, Option<Credentials>), Ch
             {
                 return Ok((address, None));
             }
-            Err(JoinError::Worker { node }) => {
-                tracing::warn!(
-                    "the leader runs an earlier release, and has created an unused node; run `statectl node rm {node}` there"
-                );
-                return Ok((address, None));
-            }
             Err(error @ JoinError::Unreachable { .. }) => problems.push(error.to_string()),
             Err(error) => return Err(errors::of_join(error)),
         }

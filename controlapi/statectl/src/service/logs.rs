@@ -217,9 +217,9 @@ fn ordered(time: Option<Timestamp>) -> Time {
     time.map_or((0, 0), |time| (time.seconds, time.nanos))
 }
 
-/// Whether an error may pass. Earlier releases end the stream with `Aborted` when they shut down.
+/// Whether an error may pass.
 fn is_interruption(error: &Error) -> bool {
-    [Exit::Unreachable, Exit::Conflict].contains(&error.exit())
+    error.exit() == Exit::Unreachable
 }
 
 /// Returns the names of a task and its node, or the ID of a task that does not exist any more.

@@ -46,15 +46,6 @@ async fn with_list(entries: usize) -> (Server, Control) {
     (server, ControlClient::new(channel))
 }
 
-fn add_node(server: &Server) -> String {
-    let node = Node {
-        id: IdSource::new().next(),
-        ..Node::default()
-    };
-    server.store.update(|tx| tx.create(node.clone())).unwrap();
-    node.id
-}
-
 fn open(directory: &tempfile::TempDir) -> Durable {
     let log = Journal::open_or_create(directory.path().join("state"), JournalOptions::default());
     Store::new(log.unwrap()).unwrap()
@@ -118,55 +109,4 @@ async fn a_revocation_outside_of_the_list_is_in_force_and_shown() {
     remove(&mut control, &operator.node).await;
     let list = server.cluster().blacklisted_certificates;
     assert!(list.contains_key(&operator.node) && !list.contains_key(&worker.node));
-}
-
-/// Release 0.2.2 enforces only the stored list.
-#[tokio::test]
-async fn nothing_waits_beside_a_manager_of_the_previous_release() {
-    let (server, mut control) = with_list(1_000).await;
-    let engine = json!({ "engineVersion": "stated 0.2.0" });
-    let manager = json!({ "id": "old", "role": "MANAGER", "description": { "engine": engine } });
-    let manager: Node = from_value(manager).unwrap();
-    let waiting = add_node(&server);
-    remove(&mut control, &waiting).await;
-    server
-        .store
-        .update(|tx| tx.create(manager.clone()))
-        .unwrap();
-    let is_listed = |node: &String| server.cluster().blacklisted_certificates.contains_key(node);
-    until("the record is listed", async || is_listed(&waiting)).await;
-    let node = add_node(&server);
-    remove(&mut control, &node).await;
-    assert!(is_listed(&node));
-}
-
-/// The next start may be one of release 0.2.2.
-#[tokio::test]
-async fn a_server_completes_the_list_before_it_stops() {
-    let directory = tempfile::tempdir().unwrap();
-    let store = open(&directory);
-    let nodes: Vec<_> = (0..41).map(|number| number.to_string()).collect();
-    for id in &nodes {
-        let node: Node = from_value(json!({ "id": id })).unwrap();
-        store.update(|tx| tx.create(node.clone())).unwrap();
-    }
-    store.close();
-    drop(store);
-    let mut server = Stated::start(directory.path());
-    let mut control = server.control().await;
-    for node in &nodes {
-        remove(&mut control, node).await;
-    }
-    drop(control);
-    server.ask_to_end();
-    assert!(
-        tokio::task::spawn_blocking(move || server.ended())
-            .await
-            .unwrap()
-            .success()
-    );
-    let view = open(&directory).view();
-    let cluster = view.find(Query::<Cluster>::all()).next().unwrap();
-    assert_eq!(cluster.blacklisted_certificates.len(), nodes.len());
-    assert_eq!(view.len::<Extension>(), 0);
 }

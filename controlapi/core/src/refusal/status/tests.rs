@@ -50,14 +50,13 @@ fn programs_find_the_values_in_the_details() {
 }
 
 #[test]
-fn a_removal_is_known_by_its_reason_or_as_earlier_releases_say_it() {
+fn a_removal_is_known_by_its_reason() {
     let node = "m1".to_owned();
-    let today = Status::from(Refusal::Node(NodeRefusal::Role(RoleProblem::Removed {
+    let refused = Status::from(Refusal::Node(NodeRefusal::Role(RoleProblem::Removed {
         node,
     })));
-    let reworded = Status::with_details(today.code(), "gone", today.details().to_vec().into());
-    let earlier = Status::permission_denied("Permission denied: node m1 was removed from swarm");
-    for status in [today, reworded, earlier] {
+    let reworded = Status::with_details(refused.code(), "gone", refused.details().to_vec().into());
+    for status in [refused, reworded] {
         assert!(is_removal_of(&status, "m1"), "{status}");
         assert!(!is_removal_of(&status, "m2"), "{status}");
     }

@@ -1,5 +1,8 @@
 //! PEM texts (RFC 7468), parsed as leniently as Go does: text around the blocks and headers within them are skipped.
+//!
+//! The parser of the crate `pem` is not enough: it rejects a whole text for one invalid block, and a block for an empty line.
 
+use ::pem::{EncodeConfig, LineEnding, Pem};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
@@ -7,9 +10,6 @@ use base64::prelude::BASE64_STANDARD;
 pub(crate) const CERTIFICATE: &str = "CERTIFICATE";
 /// The label of private keys in PKCS #8.
 pub(crate) const PRIVATE_KEY: &str = "PRIVATE KEY";
-
-/// Characters per line.
-const LINE_CHARS: usize = 64;
 
 /// A PEM block: its label and the decoded bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,19 +53,8 @@ pub(crate) fn blocks(text: &[u8]) -> Vec<Block> {
 
 /// Encodes a block.
 pub(crate) fn encode(label: &str, bytes: &[u8]) -> Vec<u8> {
-    let encoded = BASE64_STANDARD.encode(bytes);
-    let mut text = format!("-----BEGIN {label}-----\n");
-    let mut rest = encoded.as_str();
-    while !rest.is_empty() {
-        let (line, after) = rest.split_at(rest.len().min(LINE_CHARS));
-        text.push_str(line);
-        text.push('\n');
-        rest = after;
-    }
-    text.push_str("-----END ");
-    text.push_str(label);
-    text.push_str("-----\n");
-    text.into_bytes()
+    let config = EncodeConfig::new().set_line_ending(LineEnding::LF);
+    ::pem::encode_config(&Pem::new(label, bytes), config).into_bytes()
 }
 
 /// Returns the text with only its valid blocks, in a canonical format. So texts with the same certificates become equal,
@@ -86,7 +75,7 @@ mod tests {
         let bytes: Vec<u8> = (0..100).collect();
         let plain = encode("A B", &bytes);
         let text = String::from_utf8(plain.clone()).unwrap();
-        assert!(text.lines().all(|line| line.len() <= LINE_CHARS));
+        assert!(text.lines().all(|line| line.len() <= 64));
         let decorated = text.replace("A B-----\n", "A B-----\nProc-Type: 4,x\nDEK-Info: y\n\n");
         let decorated = format!("\n\nfoo {decorated} \r\n bar\n{text}");
         let block = Block {

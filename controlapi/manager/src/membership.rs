@@ -19,6 +19,7 @@ use control_core::plumbing::{is_removal_of, is_revoked, remove_node, write_while
 use control_core::{NodeRefusal, Refusal};
 use control_rpc::raft_membership_client::RaftMembershipClient;
 use control_rpc::raft_membership_server::RaftMembership;
+use control_rpc::split_host_port;
 use futures_util::future::BoxFuture;
 use proposer::AbortReason;
 use proposer_raft::{MemberStatus, RequestError};
@@ -307,7 +308,7 @@ impl Membership {
         let is_wanted = spec.is_some_and(|spec| spec.desired_role == i32::from(NodeRole::Manager));
         let stays = is_wanted || status.is_voter;
         let (reachability, state) = presence(stays && status.answers != Some(false));
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        let host = split_host_port(address).map_or(address, |(host, _)| host);
         self.change(id, |node| {
             let role = if stays {
                 NodeRole::Manager
@@ -324,7 +325,7 @@ impl Membership {
             node.status = Some(NodeStatus {
                 state: state.into(),
                 message: if stays { "" } else { DEMOTED }.to_owned(),
-                addr: host.trim_matches(['[', ']']).to_owned(),
+                addr: host.to_owned(),
             });
         })
         .await?;

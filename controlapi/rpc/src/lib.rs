@@ -32,6 +32,8 @@ pub mod defaults;
 
 mod freshness;
 
+mod host_port;
+
 pub mod machine;
 
 pub mod rotation;
@@ -52,6 +54,7 @@ pub use aside::{aside, blocking};
 pub use codec::{Codec, OffloadLarge};
 pub use defaults::NoDefaultPath;
 pub use freshness::Freshness;
+pub use host_port::split_host_port;
 pub use socket_address::{NotASocketAddress, SocketAddress};
 #[doc(inline)]
 pub use store_objects::Complete;

@@ -97,8 +97,8 @@ fn user_of(port: &PortConfig, managers: &[Node]) -> Option<&'static str> {
         let address = node
             .manager_status
             .as_ref()
-            .and_then(|it| it.addr.rsplit_once(':'));
-        address.is_some_and(|(_, port)| port.parse() == Ok(number))
+            .and_then(|it| crate::split_host_port(&it.addr));
+        address.is_some_and(|(_, port)| u32::from(port) == number)
     };
     let tunnels = |node: &Node| match node.vxlanudp_port {
         0 => number == DEFAULT_DATA_PATH_PORT,

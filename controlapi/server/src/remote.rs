@@ -11,6 +11,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, OnceLock};
 
+use control_rpc::split_host_port;
 use controlapi_manager::addresses::of_default_route;
 use controlapi_manager::cluster::Cluster;
 use controlapi_manager::peer::Peer;
@@ -114,14 +115,14 @@ pub async fn accept_members(listener: TcpListener, tls: Tls) {
 /// Whether an address can be one that other machines use: `HOST:PORT`, neither of them empty or "any".
 #[must_use]
 pub fn is_reachable(address: &str) -> bool {
-    let Some((host, port)) = address.rsplit_once(':') else {
+    let Some((host, port)) = split_host_port(address) else {
         return false;
     };
     let is_any = || {
         let address = address.parse::<SocketAddr>();
         address.is_ok_and(|address| address.ip().is_unspecified())
     };
-    !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0) && !is_any()
+    !host.is_empty() && port > 0 && !is_any()
 }
 
 /// Why the remote port cannot be opened.

@@ -7,6 +7,7 @@ use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
 
 use control_authority::is_token_of;
+use control_rpc::split_host_port;
 use controlapi_manager::join::JoinError;
 use controlapi_server::remote::{RemoteError, is_reachable};
 use controlapi_server::socket::check_length;
@@ -132,7 +133,7 @@ fn malformed(address: Option<&String>) -> Option<String> {
     let is_of_name =
         |letter: char| letter.is_ascii_alphanumeric() || ['.', '-', '_'].contains(&letter);
     let is_valid = |address: &str| {
-        let (host, _) = address.rsplit_once(':').unwrap_or_default();
+        let (host, _) = split_host_port(address).unwrap_or_default();
         // The last label of a name is never a number (RFC 1123, section 2.1).
         let last = host.trim_end_matches('.').rsplit('.').next();
         let is_name = host.chars().all(is_of_name)

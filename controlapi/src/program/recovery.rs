@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use control_core::Refusal;
 use control_core::plumbing::{is_to_be_worker, remove_node};
+use control_rpc::split_host_port;
 use controlapi_manager::demotion;
 use controlapi_manager::member_name::{member_id, parts};
 use controlapi_manager::tls::Tls;
@@ -130,7 +131,7 @@ fn listen(
         // A machine often resolves its own name to a loopback address.
         Some(match address.parse::<SocketAddr>() {
             Ok(_) => address.to_owned(),
-            Err(_) => format!("0.0.0.0:{}", address.rsplit_once(':')?.1),
+            Err(_) => format!("0.0.0.0:{}", split_host_port(address)?.1),
         })
     };
     // A server with an engine has the default, although it may have been enrolled with another port.

@@ -43,7 +43,7 @@ impl Document {
     pub(super) fn invalid(&self, mistake: impl Into<Wrong>) -> Error {
         Error::NotASpec {
             path: self.place.clone(),
-            source: files::with_hidden_cause(mistake.into(), &self.text, self.lines_before),
+            source: mistake.into(),
         }
     }
 }
@@ -59,7 +59,7 @@ pub(super) fn documents(source: &Source) -> Result<Vec<Document>, Error> {
     let texts = if is_json {
         json(bytes).map_err(|error| Error::NotASpec {
             path: source.to_string(),
-            source: files::with_hidden_cause(error.into(), bytes, 0),
+            source: error.into(),
         })?
     } else {
         yaml(bytes)

@@ -88,7 +88,7 @@ impl Source {
         spec.map(|Written(spec)| spec)
             .map_err(|source| Error::NotASpec {
                 path: self.to_string(),
-                source: with_hidden_cause(source, &bytes, 0),
+                source,
             })
     }
 }
@@ -108,14 +108,6 @@ pub(super) fn is_json(text: &[u8]) -> bool {
         || (rest.trim_ascii_start().starts_with(b"\"")
             && !has_marker
             && yaml::<IgnoredAny>(text).is_err())
-}
-
-/// Adds to a mistake that the text has a character that looks like a space or like nothing, as texts from web pages do.
-pub(super) fn with_hidden_cause(mistake: Wrong, text: &[u8], lines_before: usize) -> Wrong {
-    match text::hidden_character(&String::from_utf8_lossy(text), lines_before) {
-        Some(cause) => format!("{mistake}; {cause}").into(),
-        None => mistake,
-    }
 }
 
 /// A mistake in a text.

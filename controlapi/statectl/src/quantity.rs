@@ -24,12 +24,12 @@ pub(super) fn parse_cpus(text: &str) -> Result<i64, String> {
 }
 
 /// Whether a character can be part of a number for [`scaled`].
-pub(super) const fn is_numeral(char: char) -> bool {
+const fn is_numeral(char: char) -> bool {
     char.is_ascii_digit() || char == '.'
 }
 
 /// Multiplies a decimal number such as `1.5` by a unit, and rounds down.
-pub(super) fn scaled(number: &str, unit: u128) -> Option<u128> {
+fn scaled(number: &str, unit: u128) -> Option<u128> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let digits: u128 = format!("{whole}{fraction}")
         .parse()

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use prost_types::Timestamp;
 
-use crate::quantity::{is_numeral, scaled};
+/// The longest duration, about 584 years. Adding it to the current time cannot overflow.
+const SPAN_MAX: Duration = Duration::from_nanos(u64::MAX);
 
 /// The units of durations, in nanoseconds, longest first.
 const UNITS: [(&str, u128); 6] = [
@@ -36,30 +37,11 @@ pub(super) fn ago(now: &Timestamp, then: Option<&Timestamp>) -> String {
 
 /// Parses a duration such as `500ms`, `1.5s`, `0` or `1h30m`.
 pub(super) fn parse(text: &str) -> Result<Duration, String> {
-    let error = || format!("{text:?} is not a time such as 500ms, 10s or 1h30m");
-    if text == "0" {
-        return Ok(Duration::ZERO);
-    }
-    let (mut nanos, mut rest) = (0_u128, text);
-    while !rest.is_empty() {
-        let digits = rest.find(|char| !is_numeral(char)).ok_or_else(error)?;
-        let unit = &rest[digits..];
-        let unit = &unit[..unit.find(is_numeral).unwrap_or(unit.len())];
-        let (_, size) = UNITS
-            .iter()
-            .find(|(name, _)| *name == unit.replace(['µ', 'μ'], "u"))
-            .ok_or_else(error)?;
-        nanos = scaled(&rest[..digits], *size)
-            .and_then(|part| nanos.checked_add(part))
-            .ok_or_else(error)?;
-        rest = &rest[digits + unit.len()..];
-    }
-    let nanos = u64::try_from(nanos).map_err(|_| error())?;
-    if text.is_empty() {
-        Err(error())
-    } else {
-        Ok(Duration::from_nanos(nanos))
-    }
+    humantime::parse_duration(text)
+        .ok()
+        // `5M` would be five months, but is more likely meant as minutes.
+        .filter(|span| *span <= SPAN_MAX && !text.contains('M'))
+        .ok_or_else(|| format!("{text:?} is not a time such as 500ms, 10s or 1h30m"))
 }
 
 /// Parses a duration for a spec.
@@ -124,7 +106,9 @@ mod tests {
             assert_eq!(span(&parse_span(text).unwrap()), text);
         }
         assert_eq!(parse("90m"), parse("1h30m"));
-        assert_eq!(parse("5us"), Ok(Duration::from_micros(5)));
+        for (text, micros) in [("0", 0), ("5us", 5), ("5µs", 5), ("1.5s", 1_500_000)] {
+            assert_eq!(parse(text), Ok(Duration::from_micros(micros)), "{text}");
+        }
     }
 
     #[test]
@@ -135,8 +119,8 @@ mod tests {
             "s",
             "-1s",
             "1.5",
-            "1d",
-            "1 s",
+            "5M",
+            "600y",
             "99999999999999999999999999h",
         ] {
             assert!(parse(text).is_err(), "{text}");

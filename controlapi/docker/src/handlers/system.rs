@@ -4,6 +4,7 @@ use std::env::consts::{ARCH, OS};
 
 use axum::http::HeaderValue;
 use axum::response::{IntoResponse as _, Response};
+use control_rpc::split_host_port;
 use serde_json::{Value, json};
 use store_objects::wire::{Cluster, Node};
 
@@ -158,10 +159,10 @@ fn swarm(cluster: &Cluster, nodes: &[Node], own: Option<&Node>) -> Value {
         Some(json!({ "NodeID": node.id, "Addr": node.manager_status.as_ref()?.addr }))
     };
     let managers: Vec<_> = nodes.iter().filter_map(manager).collect();
-    let address = own.and_then(|node| node.manager_status.as_ref()?.addr.rsplit_once(':'));
+    let address = own.and_then(|node| split_host_port(&node.manager_status.as_ref()?.addr));
     json!({
         "NodeID": own.map_or(NO_NODE, |node| &node.id),
-        "NodeAddr": address.map_or("", |(host, _)| host.trim_matches(['[', ']'])),
+        "NodeAddr": address.map_or("", |(host, _)| host),
         "LocalNodeState": "active",
         "ControlAvailable": true,
         "Error": "",

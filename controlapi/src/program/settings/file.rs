@@ -58,11 +58,8 @@ pub(super) fn with_defaults(
     };
     let text = fs::read(path).and_then(|bytes| text::decode(&bytes));
     let text = text.map_err(|error| fail(&mut command, &error))?;
-    let table: BTreeMap<Spanned<String>, Value> = toml::from_str(&text).map_err(|error| {
-        let cause = text::hidden_character(&text, 0).unwrap_or_default();
-        // The parser's message ends with a line break.
-        fail(&mut command, &format_args!("{error}{cause}"))
-    })?;
+    let table: BTreeMap<Spanned<String>, Value> =
+        toml::from_str(&text).map_err(|error| fail(&mut command, &error))?;
     let mut places = Places::default();
     for (name, value) in table {
         let line = text[..name.span().start].matches('\n').count() + 1;
@@ -143,7 +140,6 @@ mod tests {
             ("help = \"x\"", "there is no option `help`"),
             ("join = [1]", "`join` must be a text or a number"),
             ("join = ", "stated.toml: TOML parse error"),
-            ("\njoin =\u{a0}\"a:1\"", "\nline 2 has a no-break space"),
             (
                 "# limits\nrequests-max = \"x\"",
                 "stated.toml, line 2: invalid value \"x\" for `requests-max`: invalid digit",

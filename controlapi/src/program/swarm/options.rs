@@ -8,6 +8,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use control_docker::{ChangeError, Init, NodeOptions};
+use control_rpc::split_host_port;
 use controlapi_manager::engine::JoinOptions;
 use controlapi_server::remote::{Remote, RemoteError};
 use store_objects::defaults;
@@ -39,10 +40,8 @@ pub(super) fn for_manager(
     let [given, asked] = [settings.listen_remote.clone(), listen]
         .map(|listen| listen.filter(|it| it != LISTEN_REMOTE));
     let listen = agreed("--listen-remote", given, asked)?;
-    let port = listen
-        .as_deref()
-        .and_then(|listen| listen.rsplit(':').next()?.parse().ok());
-    let port = port.unwrap_or(addresses::PORT);
+    let port = listen.as_deref().and_then(split_host_port);
+    let port = port.map_or(addresses::PORT, |(_, port)| port);
 
     let asked = node
         .advertise

@@ -71,7 +71,6 @@ fn errors_of_apply_and_tips_speak_to_operators() {
     for (spec, expected) in [
         ("annotations: {name: a, name: b}", "duplicate"),
         ("annotations: {name: a, labels: {tier: }}", "null"),
-        ("annotations:\u{a0}{name: a}", "line 3 has a no-break space"),
     ] {
         let error = terminal
             .run_with("apply -f -", &format!("kind: service\nspec:\n  {spec}\n"))

@@ -30,5 +30,5 @@ pub use minimal::Minimal;
 pub use random::Random;
 pub use recorder::{End, Recorder};
 pub use replication::{Replicas, replication};
-pub use seeds::{for_each_seed, for_each_seed_within};
+pub use seeds::{for_each_seed, report_progress};
 pub use wrapper::wrapper_conformance;

@@ -14,8 +14,9 @@ use anyhow::{Context as _, Result, bail, ensure};
 use crate::command_line::CommandLine;
 use crate::process_group::Group;
 
-/// The slowest test takes about two minutes on a busy machine.
-const SILENCE_MAX: Duration = Duration::from_mins(5);
+/// The harness shows no progress within a test. The slowest one takes two minutes on a busy machine, and this allows for a machine that is
+/// five times slower.
+const SILENCE_MAX: Duration = Duration::from_mins(10);
 
 /// Runs `tests`.
 ///

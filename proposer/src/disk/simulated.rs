@@ -21,7 +21,7 @@ use std::{env, fmt, mem, thread};
 use self::directory::Directory;
 use self::model::Model;
 use crate::sync::lock;
-use crate::testing::Random;
+use crate::testing::{Random, report_progress};
 
 /// The disks on which programs run, by their directories.
 static DISKS: Mutex<BTreeMap<PathBuf, Arc<Mutex<Disk>>>> = Mutex::new(BTreeMap::new());
@@ -70,6 +70,7 @@ pub fn simulate<P: Clone + Default>(seed: u64, moments_max: usize, program: impl
     while let Some((model, story, promised, crashes)) = left.pop() {
         let mut run = Run::new((model, story.clone()), promised, crashes, random.number());
         program(&mut run);
+        report_progress();
         run.promise(|_| ());
         directories += usize::from(crashes > 0);
         let moments = mem::take(&mut run.moments);

@@ -145,7 +145,7 @@ fn dropping_a_pending_stream_unsubscribes() {
 }
 
 /// Timeout that turns a hang into a failure. Longer than any publication takes.
-const HANG_TIMEOUT: Duration = Duration::from_secs(20);
+const HANG_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Wakes a parked thread.
 struct Unpark(Thread);

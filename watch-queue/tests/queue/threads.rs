@@ -25,7 +25,7 @@ impl Topics for Step {
 }
 
 /// Timeout that turns a hang into a failure. Longer than any publication takes.
-const HANG_TIMEOUT: Duration = Duration::from_secs(20);
+const HANG_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Number of topics; they count from 0.
 const TOPICS: u32 = 8;

@@ -13,12 +13,12 @@ mod world;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::{env, thread};
 
-use proposer::testing::{Random, for_each_seed_within};
+use proposer::testing::{Random, for_each_seed, report_progress};
 
 use self::history::History;
 use self::machine::Machine;
 use self::world::{ACCIDENTS, Fault, LOSSES, OPERATIONS, World, pooler_of};
-use crate::support::{PATIENCE, Site, until};
+use crate::support::{Site, until};
 
 const COMMAND: &str = "cargo test --workspace --test postgres faults::";
 const CLIENTS: usize = 6;
@@ -37,7 +37,7 @@ fn commands_apply_once_and_reads_are_linearizable() {
     if let Ok(setup) = env::var(instance::SETUP) {
         return instance::run(&serde_json::from_str(&setup).unwrap());
     }
-    for_each_seed_within(10 * PATIENCE, COMMAND, 1, |seed| {
+    for_each_seed(COMMAND, 1, |seed| {
         if let Some(site) = Site::own_server() {
             run(site, seed);
         }
@@ -109,6 +109,7 @@ fn run(site: Site, seed: u64) {
             let fault = faults.swap_remove(world.random.below(faults.len()));
             eprintln!("seed {seed}: {fault:?}");
             world.inject(fault);
+            report_progress();
             world.check_recovery();
             world.check_rescues(fault);
         }

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use proposer::testing::report_progress;
 use proposer::{DatabaseProblem, StartError, Version};
 use proposer_postgres::{Database, PostgresOptions, Resume, probe};
 use proposer_testing::{PostgresServer, Proxy};
@@ -239,6 +240,7 @@ pub(crate) fn until_within<T>(
     let began = Instant::now();
     loop {
         if let Some(result) = attempt() {
+            report_progress();
             return result;
         }
         assert!(began.elapsed() < limit, "timeout while waiting for {what}");

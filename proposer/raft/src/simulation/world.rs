@@ -14,7 +14,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use proposer::testing::Random;
+use proposer::testing::{Random, report_progress};
 use proposer::{Term, Version};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance, sleep, timeout};
@@ -136,6 +136,7 @@ impl World {
         for _ in 0..FAULTS {
             world.pause(PAUSE_MS_MAX).await;
             world.fault().await;
+            report_progress();
             world.note_processes();
             world.nodes.iter().for_each(Node::check_end);
             world.nodes.iter().for_each(Node::check_state);
@@ -451,6 +452,7 @@ impl World {
 /// Waits for something that must happen once the faults have ended.
 async fn within<F: Future>(what: &str, future: F) -> F::Output {
     let output = timeout(RECOVERY_TIMEOUT, future).await;
+    report_progress();
     output.unwrap_or_else(|_| panic!("not true: {what}"))
 }
 

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use proposer::log::ADVICE;
-use proposer::testing::{Random, for_each_seed};
+use proposer::testing::{Random, for_each_seed, report_progress};
 use proposer::{Journal, JournalOptions, Key, StartError};
 use proposer_raft::{InProcess, Raft, RaftBuilder, RaftOptions, Storage};
 use store_core::{Changes, Read as _, Store};
@@ -157,6 +157,7 @@ fn all_damage_at_the_start_gives_the_advice_or_does_no_harm() {
                 Err(error) => assert_advice(&error.to_string(), &dir, &case),
             }
             fs::remove_dir_all(&dir).unwrap();
+            report_progress();
         };
         for file in files_with_content(&whole) {
             let file = dir.join(file.strip_prefix(&whole).unwrap());

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use proposer::testing::{Random, for_each_seed};
+use proposer::testing::{Random, for_each_seed, report_progress};
 use proposer::{Journal, JournalOptions, Proposer as _};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use serde::{Deserialize, Serialize};
@@ -194,6 +194,7 @@ fn grow_and_shrink(count: usize, seed: u64) {
     let mut version = machines.set(0, Some(1));
     let mut backups = vec![machines.save_at(version)];
     for step in 0..STEPS {
+        report_progress();
         let pages = u64::from(random.one_in(3)) * PAGES / 3..PAGES;
         let set_all = |machines: &Machines, bytes| {
             let versions = pages.clone().map(|page| machines.set(page, bytes));

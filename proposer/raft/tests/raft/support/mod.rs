@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use proposer::testing::report_progress;
 use proposer_raft::testing::{TestCluster, TestMember};
 use proposer_raft::{MemberId, RaftBuilder, RaftOptions, StartError, Storage};
 use serde::{Deserialize, Serialize};
@@ -187,11 +188,12 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Waits for a condition.
+/// Waits for a condition. Reaching it counts as progress of a simulation.
 pub(crate) fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     let began = Instant::now();
     loop {
         if let Some(value) = condition() {
+            report_progress();
             return value;
         }
         assert!(

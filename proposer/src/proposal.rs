@@ -95,11 +95,6 @@ pub trait Payload: Clone + Send + Sync + Sized + 'static {
         self.encoded_len()
     }
 
-    /// Has no effect: no log calls it.
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
-    #[deprecated(since = "0.2.5", note = "remove the call or the implementation")]
-    fn prefetch(&self) {}
-
     /// Decodes a payload.
     ///
     /// # Errors

@@ -97,7 +97,9 @@ pub use base::leadership::Leadership;
 pub use base::options::RaftOptions;
 pub use base::request::Request;
 pub use member::MemberStatus;
-pub use proposer::{AbortReason, Key, Payload, Peer, RestoreError, StartError, Term};
+pub use proposer::{
+    AbortReason, CompactionLimit, Key, Payload, Peer, RestoreError, StartError, Term,
+};
 #[doc(inline)]
 pub use proposer::{MemberId, RequestError};
 pub use raft::Raft;

@@ -5,8 +5,12 @@
 
 use std::time::Duration;
 
-use super::compaction_limit::{ADAPTIVE_BYTES, ADAPTIVE_ENTRIES, CompactionLimit};
+use super::compaction_limit::CompactionLimit;
 
+/// The least adaptive limit in bytes: a segment of `SwarmKit`'s log.
+const ADAPTIVE_BYTES: u64 = 64_000_000;
+/// The least adaptive limit in entries (`SwarmKit`: 10 000). A start replays as many entries in less than a second.
+const ADAPTIVE_ENTRIES: u64 = 100_000;
 /// A grown limit allows one entry for this many bytes. Smaller entries would take too long to replay for their size.
 const BYTES_PER_ENTRY: u64 = 256;
 /// Maximum size of the log between two saved states, as a multiple of the size of the state.
@@ -42,9 +46,9 @@ pub struct DiskBudget {
 impl DiskBudget {
     /// Returns the budget of an empty state, given the options of the log.
     #[must_use]
-    pub const fn new(compact_after_bytes: u64, entries_kept: u64) -> Self {
+    pub const fn new(bytes_limit: CompactionLimit, entries_kept: u64) -> Self {
         Self {
-            bytes_limit: CompactionLimit::from_option(compact_after_bytes, ADAPTIVE_BYTES),
+            bytes_limit,
             entries_kept,
             state_bytes: 0,
             saved_bytes: 0,
@@ -75,8 +79,8 @@ impl DiskBudget {
 
     /// Whether to save the state again, given the log after the saved state, and the option `compact_after_entries` of a journal.
     #[must_use]
-    pub fn is_save_due(&self, entries: u64, bytes: u64, compact_after_entries: u64) -> bool {
-        entries >= self.unsaved_entries_max(compact_after_entries)
+    pub fn is_save_due(&self, entries: u64, bytes: u64, entries_limit: CompactionLimit) -> bool {
+        entries >= self.unsaved_entries_max(entries_limit)
             || self.is_log_long(bytes)
             || self.has_state_shrunk()
     }
@@ -94,11 +98,9 @@ impl DiskBudget {
     }
 
     /// Returns the number of entries after which to save the state again, given that option of a journal.
-    fn unsaved_entries_max(&self, compact_after_entries: u64) -> u64 {
+    fn unsaved_entries_max(&self, entries_limit: CompactionLimit) -> u64 {
         let adapted = ADAPTIVE_ENTRIES.max(self.grown_bytes() / BYTES_PER_ENTRY);
-        CompactionLimit::from_option(compact_after_entries, ADAPTIVE_ENTRIES)
-            .or(adapted)
-            .max(1)
+        entries_limit.or(adapted).max(1)
     }
 
     /// Whether the state has shrunk enough to save it again: by a third, and by an eighth of the shortest log between two saves.
@@ -150,13 +152,14 @@ impl DiskBudget {
 
 #[cfg(test)]
 mod tests {
+    use super::CompactionLimit::{Adaptive, Fixed};
     use super::*;
     use crate::testing::Random;
 
     const MIB: u64 = 1 << 20;
 
     fn budget(state_bytes: u64, saved_bytes: u64) -> DiskBudget {
-        let mut budget = DiskBudget::new(ADAPTIVE_BYTES, 1_000);
+        let mut budget = DiskBudget::new(Adaptive, 1_000);
         budget.observe(Some(state_bytes), saved_bytes);
         budget
     }
@@ -167,8 +170,8 @@ mod tests {
         for (state, log) in [(0, 16 * MIB), (10 * MIB, 40 * MIB), (80 * MIB, 70 * MIB)] {
             assert_eq!(budget(state, state).unsaved_bytes_max(), log);
         }
-        assert_eq!(DiskBudget::new(0, 0).unsaved_bytes_max(), 1);
-        assert_eq!(DiskBudget::new(5, 0).unsaved_bytes_max(), 5);
+        assert_eq!(DiskBudget::new(Fixed(0), 0).unsaved_bytes_max(), 1);
+        assert_eq!(DiskBudget::new(Fixed(5), 0).unsaved_bytes_max(), 5);
     }
 
     /// The defaults saved a state of any size after 64 MB or 100 000 entries.
@@ -178,7 +181,7 @@ mod tests {
         const RECORD: u64 = 290;
         for objects in [200_000, 2_000_000, 10_000_000, 1_000_000_000] {
             let budget = budget(objects * OBJECT, objects * OBJECT);
-            let entries = budget.unsaved_entries_max(ADAPTIVE_ENTRIES);
+            let entries = budget.unsaved_entries_max(Adaptive);
             let updates = entries.min(budget.unsaved_bytes_max() / RECORD);
             assert!(objects * OBJECT / updates <= 340, "{objects}");
             assert!(updates < objects, "a start replays less than it loads");
@@ -187,22 +190,11 @@ mod tests {
 
     #[test]
     fn a_limit_that_a_program_has_set_does_not_grow() {
-        for limit in [
-            100_000,
-            ADAPTIVE_ENTRIES,
-            64_000_000,
-            ADAPTIVE_BYTES,
-            1 << 32,
-        ] {
-            let options = crate::JournalOptions::default()
-                .with_compaction_bytes(CompactionLimit::Fixed(limit))
-                .with_compaction_entries(CompactionLimit::Fixed(limit));
-            let mut budget = DiskBudget::new(options.compact_after_bytes, 1_000);
+        for limit in [ADAPTIVE_ENTRIES, ADAPTIVE_BYTES, 1 << 32] {
+            let mut budget = DiskBudget::new(Fixed(limit), 1_000);
             budget.observe(Some(1 << 40), 1 << 40);
-            let entries = budget.unsaved_entries_max(options.compact_after_entries);
-            let but_for = |adaptive| limit - u64::from(limit == adaptive);
-            assert_eq!(budget.unsaved_bytes_max(), but_for(ADAPTIVE_BYTES));
-            assert_eq!(entries, but_for(ADAPTIVE_ENTRIES));
+            assert_eq!(budget.unsaved_bytes_max(), limit);
+            assert_eq!(budget.unsaved_entries_max(Fixed(limit)), limit);
         }
     }
 
@@ -237,7 +229,7 @@ mod tests {
     fn saves_write_at_most_twice_as_much_as_the_transactions() {
         for seed in 0..100 {
             let mut random = Random::new(seed);
-            let limit = [u64::MAX, ADAPTIVE_BYTES][usize::from(seed % 2 == 1)];
+            let limit = [Fixed(u64::MAX), Adaptive][usize::from(seed % 2 == 1)];
             let mut budget = DiskBudget::new(limit, 1_000);
             let (mut state, mut saved, mut unsaved) = (0, 0, 0);
             let (mut logged, mut all_saved) = (0, 0);

@@ -1,10 +1,4 @@
-//! When a log saves its state and compacts. Only this file knows the numbers that stand for "adaptive" in the options.
-
-/// `compact_after_bytes` for an adaptive limit, and that limit's minimum. It is just above a segment of `SwarmKit`'s log, so that the round
-/// number remains a fixed limit.
-pub(crate) const ADAPTIVE_BYTES: u64 = 64_000_001;
-/// The same for `compact_after_entries` (`SwarmKit`: 10 000). A start replays as many entries in less than a second.
-pub(crate) const ADAPTIVE_ENTRIES: u64 = 100_001;
+//! When a log saves its state and compacts.
 
 /// How much log may follow the last saved state, before the state is saved again and the log is compacted.
 ///
@@ -24,24 +18,6 @@ pub enum CompactionLimit {
 }
 
 impl CompactionLimit {
-    /// Reads the number in an option. `adaptive` is one of the two constants.
-    pub(crate) const fn from_option(number: u64, adaptive: u64) -> Self {
-        if number == adaptive {
-            Self::Adaptive
-        } else {
-            Self::Fixed(number)
-        }
-    }
-
-    /// Returns the number for an option. A fixed limit that equals `adaptive` becomes one less.
-    pub(crate) const fn to_option(self, adaptive: u64) -> u64 {
-        match self {
-            Self::Adaptive => adaptive,
-            Self::Fixed(number) if number == adaptive => number - 1,
-            Self::Fixed(number) => number,
-        }
-    }
-
     /// Returns the limit. `adapted` is its value if it is adaptive.
     pub(crate) const fn or(self, adapted: u64) -> u64 {
         match self {

@@ -1,6 +1,6 @@
 //! Options of a journal.
 
-use crate::disk::compaction_limit::{ADAPTIVE_BYTES, ADAPTIVE_ENTRIES, CompactionLimit};
+use crate::disk::compaction_limit::CompactionLimit;
 use crate::disk::record;
 
 /// Maximum size of a payload in bytes: `SwarmKit`'s limit for a transaction.
@@ -38,12 +38,10 @@ pub struct JournalOptions {
     pub group_entries_max: usize,
     /// Encoded bytes after which a group is flushed. Default: 4 MiB.
     pub group_bytes_max: usize,
-    /// Number of entries after which the journal saves the state and compacts the log. Set it with
-    /// [`with_compaction_entries`](Self::with_compaction_entries): the default number stands for [`CompactionLimit::Adaptive`], and
-    /// every other number, also a multiple of the default, is a fixed limit.
-    pub compact_after_entries: u64,
-    /// The same in encoded bytes. Set it with [`with_compaction_bytes`](Self::with_compaction_bytes).
-    pub compact_after_bytes: u64,
+    /// Number of entries after which the journal saves the state and compacts the log. Default: [`CompactionLimit::Adaptive`].
+    pub compact_after_entries: CompactionLimit,
+    /// The same in encoded bytes. Default: [`CompactionLimit::Adaptive`].
+    pub compact_after_bytes: CompactionLimit,
     /// Number of entries before the saved state that stay readable. Default: 500. More may stay, because only whole files are
     /// removed. Fewer may stay if they take more than 8 KiB each and, together, more than the state. On a full disk, none stay.
     pub history_entries_kept: u64,
@@ -64,8 +62,8 @@ impl Default for JournalOptions {
             queue_entries_max: QUEUE_ENTRIES_MAX,
             group_entries_max: GROUP_ENTRIES_MAX,
             group_bytes_max: GROUP_BYTES_MAX,
-            compact_after_entries: ADAPTIVE_ENTRIES,
-            compact_after_bytes: ADAPTIVE_BYTES,
+            compact_after_entries: CompactionLimit::Adaptive,
+            compact_after_bytes: CompactionLimit::Adaptive,
             history_entries_kept: HISTORY_ENTRIES_KEPT,
             memory_entries_max: MEMORY_ENTRIES_MAX,
             memory_bytes_max: MEMORY_BYTES_MAX,
@@ -80,14 +78,14 @@ impl JournalOptions {
     /// `docs/journal.md` in the repository has the thresholds.
     #[must_use]
     pub const fn with_compaction_bytes(mut self, limit: CompactionLimit) -> Self {
-        self.compact_after_bytes = limit.to_option(ADAPTIVE_BYTES);
+        self.compact_after_bytes = limit;
         self
     }
 
     /// Sets after how many entries the journal saves the state, if it has not reached the limit in bytes before.
     #[must_use]
     pub const fn with_compaction_entries(mut self, limit: CompactionLimit) -> Self {
-        self.compact_after_entries = limit.to_option(ADAPTIVE_ENTRIES);
+        self.compact_after_entries = limit;
         self
     }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::thread;
 
 use proposer::testing::{Blob, End, Recorder};
-use proposer::{AbortReason, Journal, JournalOptions, Proposer as _};
+use proposer::{AbortReason, CompactionLimit, Journal, JournalOptions, Proposer as _};
 
 use crate::common::{Hooked, commit, start};
 
@@ -76,7 +76,7 @@ fn the_replica_may_stop_the_journal_or_panic_on_the_callers_thread() {
 #[test]
 fn the_contract_holds_while_callers_and_threads_take_turns_until_a_stop() {
     let options = JournalOptions {
-        compact_after_entries: 20,
+        compact_after_entries: CompactionLimit::Fixed(20),
         file_entries_max: 7,
         ..JournalOptions::default()
     };

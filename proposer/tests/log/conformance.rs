@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use proposer::testing::{Minimal, conformance, durability, wrapper_conformance};
 use proposer::{
-    AnyProposer, Faulty, Journal, JournalOptions, Loopback, LoopbackOptions, Plan, Term,
+    AnyProposer, CompactionLimit, Faulty, Journal, JournalOptions, Loopback, LoopbackOptions, Plan,
+    Term,
 };
 
 #[test]
@@ -45,7 +46,7 @@ fn loopback_with_little_history_and_a_late_term_conforms() {
 fn small() -> JournalOptions {
     JournalOptions {
         group_entries_max: 16,
-        compact_after_entries: 60,
+        compact_after_entries: CompactionLimit::Fixed(60),
         history_entries_kept: 20,
         memory_entries_max: 10,
         file_entries_max: 25,

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use proposer::log::{Entry, EntryId, EntryKind, RaftLog};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, DecodeError, Journal, JournalOptions, LogPosition, Outcome, Payload,
-    Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, Term,
+    AbortReason, Applied, CompactionLimit, DecodeError, Journal, JournalOptions, LogPosition,
+    Outcome, Payload, Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, Term,
 };
 use proposer_testing::on_a_small_disk;
 
@@ -93,7 +93,7 @@ fn a_state_far_above_the_limit_of_the_log_can_be_saved_on_a_full_disk() {
         return;
     };
     let options = JournalOptions {
-        compact_after_bytes: 200_000,
+        compact_after_bytes: CompactionLimit::Fixed(200_000),
         ..JournalOptions::default()
     };
     let (journal, recorder) = start(&disk.join("state"), &options).unwrap();

@@ -14,8 +14,8 @@ use crate::common::{
 };
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, Epoch, HistoryError, Journal, JournalOptions, Proposer, Replica,
-    StartError, Version,
+    AbortReason, Applied, CompactionLimit, Epoch, HistoryError, Journal, JournalOptions, Proposer,
+    Replica, StartError, Version,
 };
 
 fn options() -> JournalOptions {
@@ -144,7 +144,7 @@ fn a_new_saved_state_replaces_the_previous_one() {
 fn commits_continue_while_the_state_is_saved() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options();
-    options.compact_after_entries = 100;
+    options.compact_after_entries = CompactionLimit::Fixed(100);
     options.history_entries_kept = 50;
     options.memory_entries_max = 10;
     options.file_entries_max = 30;

@@ -10,7 +10,8 @@ use std::time::Instant;
 use crate::common::{Hooked, PATIENCE, commit, start};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, Journal, JournalOptions, Proposer, Replica, StartError, Version,
+    AbortReason, Applied, CompactionLimit, Journal, JournalOptions, Proposer, Replica, StartError,
+    Version,
 };
 
 fn options() -> JournalOptions {
@@ -200,8 +201,8 @@ fn options_may_have_the_least_and_the_greatest_values() {
         options.queue_entries_max = few;
         options.group_entries_max = few;
         options.group_bytes_max = few;
-        options.compact_after_entries = u64::MAX;
-        options.compact_after_bytes = u64::MAX;
+        options.compact_after_entries = CompactionLimit::Fixed(u64::MAX);
+        options.compact_after_bytes = CompactionLimit::Fixed(u64::MAX);
         options.history_entries_kept = many;
         options.memory_entries_max = few;
         options.memory_bytes_max = few;
@@ -223,8 +224,8 @@ fn options_may_have_the_least_and_the_greatest_values() {
 fn an_unchanged_state_is_not_saved_again() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options();
-    options.compact_after_entries = 0;
-    options.compact_after_bytes = 0;
+    options.compact_after_entries = CompactionLimit::Fixed(0);
+    options.compact_after_bytes = CompactionLimit::Fixed(0);
     let recorder = Arc::new(Recorder::new());
     let saves = Arc::new(AtomicUsize::new(0));
     let mut replica = Hooked::new(&recorder);

@@ -7,8 +7,8 @@ use proposer::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
 use proposer::testing::power_loss::{Run, simulate};
 use proposer::testing::{Blob, End, Random, Recorder, for_each_seed};
 use proposer::{
-    Epoch, Journal, JournalOptions, Key, Proposer as _, Replica as _, StartError, Term, Version,
-    backup,
+    CompactionLimit, Epoch, Journal, JournalOptions, Key, Proposer as _, Replica as _, StartError,
+    Term, Version, backup,
 };
 use proposer_testing::is_linux_or_skip;
 
@@ -55,7 +55,7 @@ impl<C: Clone> Promised<C> {
 fn options(random: &mut Random) -> JournalOptions {
     JournalOptions {
         file_entries_max: 2 + random.below(10),
-        compact_after_entries: 10 + random.number() % 30,
+        compact_after_entries: CompactionLimit::Fixed(10 + random.number() % 30),
         history_entries_kept: random.number() % 4,
         memory_bytes_max: 1_000,
         ..JournalOptions::default()

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use proposer::testing::{Blob, Recorder};
-use proposer::{Journal, JournalOptions, Proposer as _, Version};
+use proposer::{CompactionLimit, Journal, JournalOptions, Proposer as _, Version};
 
 use crate::common::{Hooked, PATIENCE, commit, saved_states};
 
@@ -32,7 +32,7 @@ fn no_commit_waits_for_a_save_that_follows_another_at_once() {
     const ROUNDS: u64 = 10;
     let (dir, recorder) = (tempfile::tempdir().unwrap(), Arc::new(Recorder::new()));
     let options = JournalOptions {
-        compact_after_entries: 1,
+        compact_after_entries: CompactionLimit::Fixed(1),
         group_entries_max: 1,
         ..JournalOptions::default()
     };

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use proposer::erased::Replica;
 use proposer::log::DiskBudget;
-use proposer::{JournalOptions, RequestError, threads};
+use proposer::{CompactionLimit, RequestError, threads};
 
 use crate::checkpoint::{self, Checkpoint};
 use crate::options::PostgresOptions;
@@ -16,7 +16,6 @@ use crate::state::{Compaction, State};
 
 pub(super) struct Compactor {
     budget: DiskBudget,
-    rows_max: u64,
     current: Checkpoint,
     /// The thread, and the callers that wait for it.
     saving: Option<(JoinHandle<io::Result<Checkpoint>>, Vec<Compaction>)>,
@@ -26,10 +25,8 @@ pub(super) struct Compactor {
 
 impl Compactor {
     pub(super) fn new(options: &PostgresOptions) -> Self {
-        let limits = JournalOptions::default().with_compaction_bytes(options.compaction);
         Self {
-            budget: DiskBudget::new(limits.compact_after_bytes, 0),
-            rows_max: limits.compact_after_entries,
+            budget: DiskBudget::new(options.compaction, 0),
             current: Checkpoint::default(),
             saving: None,
             retry: None,
@@ -80,7 +77,12 @@ impl Compactor {
         let is_awaited = rescued.is_some_and(|it| (saved.version..cursor.version).contains(&it));
         let is_due = match self.retry {
             Some((failed, pause)) => failed.elapsed() >= pause,
-            None => is_awaited || self.budget.is_save_due(rows, bytes, self.rows_max),
+            None => {
+                is_awaited
+                    || self
+                        .budget
+                        .is_save_due(rows, bytes, CompactionLimit::Adaptive)
+            }
         };
         if !is_due && waiters.is_empty() {
             return;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proposer::{CompactionLimit, JournalOptions};
+use proposer::CompactionLimit;
 
 /// Maximum size of a payload in bytes: `SwarmKit`'s limit for a transaction.
 const PAYLOAD_BYTES_MAX: usize = 1_572_864;
@@ -49,10 +49,8 @@ pub struct RaftOptions {
     /// How long a proposal may be in flight without any other being committed. Then its outcome is reported as unknown, and the
     /// leader refuses new proposals until the log has decided it. Default: 15 s.
     pub commit_timeout: Duration,
-    /// Bytes of log after which the member saves the state and compacts the log. Set it with
-    /// [`with_compaction_bytes`](Self::with_compaction_bytes): the default number stands for [`CompactionLimit::Adaptive`], and every
-    /// other number, also a multiple of the default, is a fixed limit.
-    pub compact_after_bytes: u64,
+    /// Bytes of log after which the member saves the state and compacts the log. Default: [`CompactionLimit::Adaptive`].
+    pub compact_after_bytes: CompactionLimit,
     /// Number of log entries to keep before a saved state. A follower that misses more of them gets the saved state. Default: 1 000.
     /// Fewer may stay if they take more than 8 KiB each and, together, more than the state.
     pub entries_kept: u64,
@@ -66,12 +64,10 @@ pub struct RaftOptions {
 }
 
 impl RaftOptions {
-    /// Sets after how many bytes of log the member saves the state, like [`JournalOptions::with_compaction_bytes`].
+    /// Sets after how many bytes of log the member saves the state, like [`proposer::JournalOptions::with_compaction_bytes`].
     #[must_use]
-    pub fn with_compaction_bytes(mut self, limit: CompactionLimit) -> Self {
-        self.compact_after_bytes = JournalOptions::default()
-            .with_compaction_bytes(limit)
-            .compact_after_bytes;
+    pub const fn with_compaction_bytes(mut self, limit: CompactionLimit) -> Self {
+        self.compact_after_bytes = limit;
         self
     }
 
@@ -95,7 +91,7 @@ impl Default for RaftOptions {
             group_bytes_max: GROUP_BYTES_MAX,
             election_timeout: ELECTION_TIMEOUT,
             commit_timeout: COMMIT_TIMEOUT,
-            compact_after_bytes: JournalOptions::default().compact_after_bytes,
+            compact_after_bytes: CompactionLimit::Adaptive,
             entries_kept: ENTRIES_KEPT,
             state_bytes_per_second: STATE_BYTES_PER_SECOND,
             history_entries_max: HISTORY_ENTRIES_MAX,

@@ -34,11 +34,10 @@ use crate::storage::log_store::encode;
 use crate::storage::replay::advance;
 
 /// What the user has said about a force.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Force {
-    /// The cluster to end. Without it, a cluster that has no other members stays. With it, such a cluster ends, too, because the name would
-    /// otherwise force it later, when it has grown.
-    pub(crate) named: Option<ClusterId>,
+    /// The cluster to end. It ends even if it has no other members, because the setting would otherwise force it later, when it has grown.
+    pub(crate) ended: ClusterId,
     /// The addresses in the builder's list. An old copy of a log does not know the later members.
     pub(crate) listed: BTreeMap<u64, String>,
 }
@@ -67,11 +66,8 @@ pub(crate) async fn remove_others(
     let others: Vec<_> = others
         .map(|(id, at)| format!("member {id} at {at}"))
         .collect();
-    if others.is_empty() && force.named.is_none() {
-        return Ok(());
-    }
     rule::check(dialer, &members, &force.listed).await?;
-    let old = force.named.or(storage.cluster_id()).unwrap_or(ClusterId(0));
+    let old = force.ended;
     let (storage, replica) = (storage.clone(), Arc::clone(replica));
     blocking(move || continue_alone(&storage, &*replica, old, (id, address), position)).await??;
     let removed = if others.is_empty() {

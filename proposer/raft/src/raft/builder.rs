@@ -192,27 +192,24 @@ impl<T: Payload> RaftBuilder<T> {
 
 /// # Starting with existing data
 impl<T: Payload> RaftBuilder<T> {
-    /// Continues with the journal of the named member, as [`take_over`](Self::take_over) describes.
-    ///
-    /// Prefer this method, because it reports a wrong directory or a missing volume at once: the named member does not start without
-    /// data, unless it is given a [backup](Self::backup).
-    pub const fn take_over_from(mut self, member: MemberId) -> Self {
-        self.settings.founder = Some(member);
-        self.take_over()
-    }
-
-    /// Lets the member continue with the data of a [`Journal`](proposer::Journal), if its [directory](Self::dir) has one. Call this on all
+    /// Continues with the data of the [`Journal`](proposer::Journal) in the [directory](Self::dir) of the named member. Call this on all
     /// members, at every start: it changes nothing for other directories, and the directory of a former journal needs it ever after.
     ///
-    /// With [`open`](Self::open), the member that has the journal bootstraps the cluster, once all other [listed members](Self::members)
-    /// run with empty storage. Until then it has no state, and the directory still opens as a journal. Afterwards it no longer does. The
-    /// history continues: objects, versions and the epoch stay, and fencing tokens grow. After a crash, repeat the same start.
+    /// With [`open`](Self::open), the named member bootstraps the cluster, once all other [listed members](Self::members) run with empty
+    /// storage. Until then it has no state, and the directory still opens as a journal. Afterwards it no longer does. The history
+    /// continues: objects, versions and the epoch stay, and fencing tokens grow. After a crash, repeat the same start.
     ///
-    /// Only one member may have data. If two have a journal, even copies of the same one, no cluster is bootstrapped. Their warnings, and
-    /// the errors of their reads and commands, name both directories. A journal never joins a cluster that already exists.
-    ///
-    /// If no member has a journal, they wait. With [`open_or_create`](Self::open_or_create), they bootstrap an empty cluster.
-    pub const fn take_over(mut self) -> Self {
+    /// A wrong directory or a missing volume fails the start: the named member does not start without data, unless it is given a
+    /// [backup](Self::backup), and no other member starts with a journal. A journal never joins a cluster that already exists.
+    pub const fn take_over_from(mut self, member: MemberId) -> Self {
+        self.settings.founder = Some(member);
+        self.take_over_unchecked()
+    }
+
+    /// Like [`take_over_from`](Self::take_over_from), but any member may have the journal, or none. So with a wrong directory,
+    /// `open_or_create` and `bootstrap` create an empty cluster. `store-cli` needs it to open a journal that was taken over before.
+    #[doc(hidden)]
+    pub const fn take_over_unchecked(mut self) -> Self {
         self.settings.takes_over = true;
         self
     }
@@ -314,7 +311,7 @@ impl<T: Payload> RaftBuilder<T> {
 impl<T: Payload> RaftBuilder<T> {
     /// Returns the first member of a new cluster, which leads as soon as it is started. If the storage is not empty, the member
     /// continues where it stopped. It also continues with the state of a `Journal` whose directory is the
-    /// [`storage`](Self::storage), or is [taken over](Self::take_over).
+    /// [`storage`](Self::storage), or is [taken over](Self::take_over_from).
     ///
     /// Prefer it to [`open_or_create`](Self::open_or_create) if the other members are not known yet.
     /// Use it only once for each cluster. A member that has lost its storage would begin another cluster: replace it with a new one.
@@ -340,30 +337,6 @@ impl<T: Payload> RaftBuilder<T> {
         self.settings.find_id()?;
         self.settings.refuse_backup()?;
         self.build(Begin::Join)
-    }
-
-    /// Like [`force_new_cluster_from`](Self::force_new_cluster_from), but forces at every start at which no majority answers. If the call
-    /// stays in the program, a later restart of all members splits the cluster.
-    ///
-    /// The start changes nothing if the cluster has no other members. It fails if the storage is empty, or the cluster still has a quorum.
-    ///
-    /// # Errors
-    /// Like [`open`](Self::open), and if a backup is given.
-    #[cfg_attr(not(show_deprecated), doc(hidden))]
-    #[deprecated(
-        since = "0.2.11",
-        note = "it splits the cluster if it stays set; use `force_new_cluster_from(survivor, cluster)` and then `open`"
-    )]
-    pub fn force_new_cluster(mut self) -> Result<Raft<T>, StartError> {
-        self.settings.find_id()?;
-        self.settings.refuse_backup()?;
-        if self.settings.force.is_some() {
-            return Err(invalid(
-                "`force_new_cluster_from` needs `open` in place of `force_new_cluster`",
-            ));
-        }
-        let force = self.settings.force_of(None)?;
-        self.build(Begin::Alone(force))
     }
 }
 
@@ -472,11 +445,6 @@ impl Settings {
         Ok(())
     }
 
-    fn force_of(&self, named: Option<ClusterId>) -> Result<Force, StartError> {
-        let listed = self.list()?.unwrap_or_default();
-        Ok(Force { named, listed })
-    }
-
     /// Returns how the member begins if `force_new_cluster_from` applies to its storage.
     fn forced(&self, storage: &Storage) -> Result<Option<Begin>, StartError> {
         let Some((survivor, ended)) = self.force else {
@@ -485,7 +453,10 @@ impl Settings {
         let own = storage.cluster_id();
         let is_ended = own == Some(ended) || own == Some(ended.while_ending());
         match (is_ended, survivor == self.id) {
-            (true, true) => return Ok(Some(Begin::Alone(self.force_of(Some(ended))?))),
+            (true, true) => {
+                let listed = self.list()?.unwrap_or_default();
+                return Ok(Some(Begin::Alone(Force { ended, listed })));
+            }
             (true, false) => {
                 let what = format!(
                     "it belongs to cluster {ended}, which `force_new_cluster_from` ends with member {survivor} as the survivor. If nothing was \
@@ -616,7 +587,7 @@ impl Settings {
                 "this directory has a log of its own, which `dir` would hide; add `take_over_from` to continue with it".to_owned()
             }
             (true, true, true) => format!(
-                "this directory has a log of its own, and {} has another; `take_over` cannot choose, so open the one that you want with \
+                "this directory has a log of its own, and {} has another; `take_over_from` cannot choose, so open the one that you want with \
                  `Storage::open`, and pass it to `storage`",
                 storage.display()
             ),

@@ -2,7 +2,6 @@
 
 pub(crate) mod builder;
 pub(crate) mod cluster;
-mod deprecated;
 mod init;
 
 use std::future::Future;

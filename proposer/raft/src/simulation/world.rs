@@ -15,7 +15,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use proposer::testing::{Random, report_progress};
-use proposer::{Term, Version};
+use proposer::{CompactionLimit, Term, Version};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance, sleep, timeout};
 
@@ -91,7 +91,7 @@ impl World {
         let mut random = Random::new(seed);
         let options = RaftOptions {
             commit_timeout: Duration::from_secs(4),
-            compact_after_bytes: 20_000,
+            compact_after_bytes: CompactionLimit::Fixed(20_000),
             entries_kept: 20,
             history_entries_max: 300,
             group_entries_max: if random.one_in(2) { 1 } else { 1_000 },

@@ -18,7 +18,7 @@ use crate::storage::first_state::describe;
 
 impl Storage {
     /// Returns whether the directory still belongs to a [`Journal`](proposer::Journal): one has used it, and
-    /// no member has [taken it over](crate::RaftBuilder::take_over) yet.
+    /// no member has [taken it over](crate::RaftBuilder::take_over_from) yet.
     ///
     /// # Errors
     /// If the log cannot be read.

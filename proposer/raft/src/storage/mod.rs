@@ -61,7 +61,7 @@ impl Storage {
     ///
     /// [`RaftBuilder::dir`](crate::RaftBuilder::dir) does this for you. Call it to keep the storage apart from that directory.
     ///
-    /// In the directory of a [`Journal`](proposer::Journal), [`take_over`](crate::RaftBuilder::take_over) continues with its state.
+    /// In the directory of a [`Journal`](proposer::Journal), [`take_over_from`](crate::RaftBuilder::take_over_from) continues with its state.
     ///
     /// # Errors
     /// If another process uses the directory, or what it contains is damaged or incomplete. Nothing is changed then.

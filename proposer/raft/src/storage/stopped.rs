@@ -20,7 +20,7 @@ use crate::storage::state_machine::meta;
 ///
 /// # Errors
 /// Like a start. The replica then has what precedes the error.
-#[cfg_attr(not(show_deprecated), doc(hidden))]
+#[doc(hidden)]
 pub fn replay_stopped(
     dir: &StoppedDir,
     replica: &Replica,

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::support::*;
-use proposer::{Journal, JournalOptions, Proposer};
+use proposer::{CompactionLimit, Journal, JournalOptions, Proposer};
 use proposer_raft::{
     Connection, InProcess, Leadership, MemberId, Raft, RaftOptions, RequestError, Storage,
     Transport, TransportFuture,
@@ -178,7 +178,7 @@ fn members_come_back_with_their_directories() {
 #[test]
 fn a_follower_that_is_far_behind_gets_a_saved_state() {
     let mut options = RaftOptions::default();
-    (options.compact_after_bytes, options.entries_kept) = (2_000, 2);
+    (options.compact_after_bytes, options.entries_kept) = (CompactionLimit::Fixed(2_000), 2);
     let cluster = in_memory(2, options);
     for number in 0..200 {
         cluster.create(&format!("early-{number}"));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::support::until;
 use proposer::testing::{self, Blob, End, Recorder, Replicas};
-use proposer::{AbortReason, Proposer, Replica};
+use proposer::{AbortReason, CompactionLimit, Proposer, Replica};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 
 fn member(storage: Storage, options: RaftOptions) -> Raft<Blob> {
@@ -86,7 +86,7 @@ fn a_lone_member_keeps_its_state_when_the_log_is_compacted() {
     let dir = tempfile::tempdir().unwrap();
     let storage = || Storage::open(dir.path()).unwrap();
     let mut options = RaftOptions::default();
-    (options.compact_after_bytes, options.entries_kept) = (500, 0);
+    (options.compact_after_bytes, options.entries_kept) = (CompactionLimit::Fixed(500), 0);
     (options.group_entries_max, options.history_entries_max) = (3, 50);
     testing::durability(|| member(storage(), options.clone()));
     assert!(dir.path().join("states/state").exists());
@@ -97,7 +97,7 @@ fn a_lone_member_keeps_its_state_when_the_log_is_compacted() {
 fn a_saved_state_changes_no_limits() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = RaftOptions::default();
-    (options.compact_after_bytes, options.entries_kept) = (1, 0);
+    (options.compact_after_bytes, options.entries_kept) = (CompactionLimit::Fixed(1), 0);
     options.payload_bytes_max = 100;
     let start = || {
         let recorder = Arc::new(Recorder::new());
@@ -125,7 +125,7 @@ fn a_saved_state_changes_no_limits() {
 fn a_state_that_cannot_be_saved_is_saved_later() {
     let dir = tempfile::tempdir().unwrap();
     let options = RaftOptions {
-        compact_after_bytes: 1,
+        compact_after_bytes: CompactionLimit::Fixed(1),
         ..RaftOptions::default()
     };
     let (member, recorder) = (

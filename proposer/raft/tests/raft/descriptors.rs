@@ -6,7 +6,7 @@ use std::sync::{Arc, mpsc};
 use std::thread::{self, sleep};
 use std::time::Duration;
 
-use proposer::{Journal, JournalOptions, Key};
+use proposer::{CompactionLimit, Journal, JournalOptions, Key};
 use proposer_raft::{InProcess, Raft, RaftOptions};
 use proposer_testing::Descriptors;
 use store_core::{Read as _, Store};
@@ -20,7 +20,7 @@ fn a_journal_goes_on() {
     };
     let options = JournalOptions {
         file_entries_max: 2,
-        compact_after_entries: 5,
+        compact_after_entries: CompactionLimit::Fixed(5),
         history_entries_kept: 0,
         ..JournalOptions::default()
     };
@@ -69,7 +69,7 @@ fn members_vote_save_and_catch_up() {
         let dir = tempfile::tempdir().unwrap();
         let options = RaftOptions {
             election_timeout: Duration::from_millis(100),
-            compact_after_bytes: 50_000,
+            compact_after_bytes: CompactionLimit::Fixed(50_000),
             entries_kept: 0,
             ..RaftOptions::default()
         };

@@ -15,13 +15,11 @@ type Finish = fn(Builder) -> Result<Raft<Changes<Jobs>>, StartError>;
 
 const KEY: [u8; 32] = [7; 32];
 /// The last steps of a builder.
-#[expect(deprecated, reason = "the earlier way to force must keep working")]
-const FINISHES: [(&str, Finish); 5] = [
+const FINISHES: [(&str, Finish); 4] = [
     ("open", Builder::open),
     ("open_or_create", Builder::open_or_create),
     ("bootstrap", Builder::bootstrap),
     ("join", Builder::join),
-    ("force_new_cluster", Builder::force_new_cluster),
 ];
 
 /// How a directory is opened.
@@ -159,8 +157,7 @@ fn in_an_empty_directory_each_pair_of_settings_has_its_effect_or_is_refused() {
         let starts = match name {
             "open" | "open_or_create" => has(Setting::Members),
             "bootstrap" => true,
-            "join" => !has(Setting::Backup),
-            _ => false,
+            _ => !has(Setting::Backup),
         };
         let starts = starts && (has(Setting::Backup) || !has(Setting::BackupKey));
         let opened = open(&dir, Place::Dir, &settings, finish);

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use proposer::testing::{Random, for_each_seed, report_progress};
-use proposer::{Journal, JournalOptions, Proposer as _};
+use proposer::{CompactionLimit, Journal, JournalOptions, Proposer as _};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use serde::{Deserialize, Serialize};
 use store_core::{Changes, Meta, Object, Read as _, Schema, Store, Version, schema};
@@ -81,7 +81,7 @@ impl Machines {
     fn start(&self, place: usize) -> (Store<Book>, Option<Member>) {
         if self.running.len() == 1 {
             let options = JournalOptions {
-                compact_after_bytes: COMPACT_AFTER_BYTES,
+                compact_after_bytes: CompactionLimit::Fixed(COMPACT_AFTER_BYTES),
                 history_entries_kept: ENTRIES_KEPT,
                 ..JournalOptions::default()
             };
@@ -89,7 +89,7 @@ impl Machines {
             return (Store::new(journal).unwrap(), None);
         }
         let options = RaftOptions {
-            compact_after_bytes: COMPACT_AFTER_BYTES,
+            compact_after_bytes: CompactionLimit::Fixed(COMPACT_AFTER_BYTES),
             entries_kept: ENTRIES_KEPT,
             ..RaftOptions::default()
         };

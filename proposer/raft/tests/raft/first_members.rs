@@ -122,8 +122,6 @@ fn settings_that_are_missing_or_would_have_no_effect_are_refused() {
         (whole().key(&key).join(), "`key` does not apply"),
         (whole().backup_key(&key).bootstrap(), "needs `backup`"),
         (whole().backup("file").join(), "only `open` and `bootstrap`"),
-        #[expect(deprecated, reason = "it must keep working")]
-        (whole().backup("file").force_new_cluster(), "only `open`"),
         (whole().members(&FIRST).bootstrap(), "a cluster of one"),
     ] {
         let error = built.unwrap_err().to_string();

@@ -96,7 +96,9 @@ fn a_takeover_works_with_open() {
         let store = Store::<Jobs>::new(journal.unwrap()).unwrap();
         store.update(|tx| tx.create(Job::new("kept"))).unwrap();
         store.close();
-        let cluster = start(dir.path(), size, |_, it| it.take_over().open());
+        let cluster = start(dir.path(), size, move |_, it| {
+            it.take_over_from(owner).open()
+        });
         assert_all_have(&cluster, "kept");
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
-use axum::http::{HeaderMap, Request, Uri};
+use axum::http::{Request, Uri};
 use axum::response::IntoResponse as _;
 use futures_util::FutureExt as _;
 use proposer::Loopback;

@@ -161,7 +161,7 @@ impl Program<'_> {
             .map(|id| (*id, format!("member-{id}")))
             .collect();
         let open = |member: RaftBuilder<_>| match self.origin {
-            Origin::Journal => member.members(&list).take_over().open_or_create(),
+            Origin::Journal => member.members(&list).take_over_from(ONE).open_or_create(),
             Origin::Backup => member
                 .members(&list)
                 .backup(self.run.dir.join("backup"))

@@ -5,8 +5,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
 use crate::support::*;
+use proposer::CompactionLimit;
 use proposer_raft::{
-    Connection, MemberId, Raft, RaftBuilder, RaftOptions, Storage, Transport, TransportFuture,
+    Connection, InProcess, MemberId, Raft, RaftBuilder, RaftOptions, Storage, Transport, TransportFuture,
 };
 use store_core::{Read, Store, Watch};
 use tokio::io::AsyncReadExt as _;
@@ -16,7 +17,7 @@ fn one_member_continues_alone_and_others_join_it() {
     let dir = tempfile::tempdir().unwrap();
     // Each state is saved, so the second time, the members are in the saved state only.
     let options = RaftOptions {
-        compact_after_bytes: 1,
+        compact_after_bytes: CompactionLimit::Fixed(1),
         entries_kept: 0,
         ..RaftOptions::default()
     };
@@ -112,7 +113,7 @@ fn a_cluster_with_a_quorum_is_left_alone() {
 fn a_member_continues_after_an_interrupted_installation() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = RaftOptions::default();
-    (options.compact_after_bytes, options.entries_kept) = (1, 0);
+    (options.compact_after_bytes, options.entries_kept) = (CompactionLimit::Fixed(1), 0);
     let cluster = on_disk(3, dir.path(), options);
     let version = cluster.create("early");
     cluster.assert_agreement(version);
@@ -309,31 +310,24 @@ fn empty_members_do_not_count_for_the_quorum() {
 }
 
 #[test]
-#[expect(deprecated, reason = "it must keep working")]
-fn the_earlier_method_forces_whenever_there_are_other_members() {
-    let cluster = in_memory(2, RaftOptions::default());
-    let force = || {
-        cluster.stop_all();
-        let member = cluster
-            .restart_with(ONE, RaftBuilder::force_new_cluster)
-            .unwrap();
-        (member.raft.cluster_id(), member.store.view().position())
-    };
-    let first = force();
-    assert_eq!(force(), first);
-    cluster.join(FOUR);
-    assert_ne!(force().0, first.0);
-}
-
-#[test]
-#[expect(deprecated, reason = "it must keep working")]
 fn only_a_member_can_continue() {
-    let cluster = in_memory(0, RaftOptions::default());
-    let empty = cluster
-        .restart_with(ONE, RaftBuilder::force_new_cluster)
-        .unwrap_err();
+    let dir = tempfile::tempdir().unwrap();
+    let member = |id| {
+        Raft::builder(id)
+            .transport(InProcess::new().member("here"))
+            .storage(Storage::open(&dir).unwrap())
+    };
+    let raft = Arc::new(member(ONE).bootstrap().unwrap());
+    let store = Store::<Jobs>::new(Arc::clone(&raft)).unwrap();
+    let ended = raft.cluster_id().unwrap();
+    store.close();
+    drop((store, raft));
+    // Without this file, only the log says whose directory it is.
+    std::fs::remove_file(dir.path().join("states/member-1")).unwrap();
+    let stranger = member(TWO).force_new_cluster_from(TWO, ended).join();
+    let error = Store::<Jobs>::new(stranger.unwrap()).unwrap_err();
     assert!(
-        empty.to_string().contains("does not list member 1"),
-        "{empty}"
+        error.to_string().contains("does not list member 2"),
+        "{error}"
     );
 }

@@ -7,8 +7,8 @@ use std::sync::{Arc, RwLock};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, AnyProposer, Applied, Journal, JournalOptions, LogPosition, Outcome, Peer,
-    Proposal, Proposer as _, Replica, RestoreError, Term,
+    AbortReason, AnyProposer, Applied, CompactionLimit, Journal, JournalOptions, LogPosition,
+    Outcome, Peer, Proposal, Proposer as _, Replica, RestoreError, Term,
 };
 use proposer_raft::{InProcess, MemberId, Raft, RaftBuilder, RaftOptions, Storage};
 use proposer_testing::on_a_disk_of;
@@ -70,7 +70,7 @@ fn on_disk(members: u64, dir: &Path, options: RaftOptions) -> Cluster<Book> {
 fn a_cluster_commits_and_reads_while_all_its_saves_hang() {
     let dir = tempfile::tempdir().unwrap();
     let options = RaftOptions {
-        compact_after_bytes: 10_000,
+        compact_after_bytes: CompactionLimit::Fixed(10_000),
         ..RaftOptions::default()
     };
     let cluster = on_disk(3, dir.path(), options);
@@ -106,7 +106,7 @@ fn a_cluster_commits_and_reads_while_all_its_saves_hang() {
 fn a_member_catches_up_with_one_saved_state_although_the_leader_saves_meanwhile() {
     let dir = tempfile::tempdir().unwrap();
     let options = RaftOptions {
-        compact_after_bytes: 100_000,
+        compact_after_bytes: CompactionLimit::Fixed(100_000),
         entries_kept: 0,
         state_bytes_per_second: 50_000,
         ..RaftOptions::default()

@@ -87,7 +87,7 @@ fn cluster(base: &Path) -> Services {
             member
                 .members(&FIRST)
                 .dir(base.join(id.to_string()))
-                .take_over()
+                .take_over_unchecked()
         },
         |raft| Store::new(raft).map(Service::new),
     )

@@ -99,7 +99,7 @@ fn what_a_main_thread_can_write_is_replayed_saved_and_loaded() {
             2,
             move |id, member| {
                 if id == ONE {
-                    member.dir(&dir).take_over()
+                    member.dir(&dir).take_over_from(ONE)
                 } else {
                     member
                 }

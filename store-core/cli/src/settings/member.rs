@@ -91,7 +91,7 @@ impl<'a> Member<'a> {
                 ).into());
             }
             // A member has taken this journal over, so this only says where its storage is.
-            builder = builder.take_over();
+            builder = builder.take_over_unchecked();
         }
         Ok(builder.open_for_init()?)
     }

@@ -318,7 +318,7 @@ fn members_take_no_journal_over_but_continue_an_earlier_takeover() {
     let raft = Raft::builder(MemberId::new(7))
         .transport(InProcess::default().member("a:1"))
         .dir(site.path("data"));
-    Store::<Tables>::new(raft.take_over().bootstrap().unwrap())
+    Store::<Tables>::new(raft.take_over_from(MemberId::new(7)).bootstrap().unwrap())
         .unwrap()
         .close();
     assert_eq!(member(&site, "").1.store().view().len::<Job>(), 3);

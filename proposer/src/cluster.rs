@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::SystemTime;
 
-use crate::{AbortReason, Peer, RequestError, Term};
+use crate::{AbortReason, RequestError, Term};
 
 /// A future that a [`Cluster`] or a [`Handler`] returns. It works with any executor.
 pub type ClusterFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -122,11 +122,6 @@ pub enum ForwardError {
     /// No handler got the request, for example because nobody leads. A retry is safe.
     #[error("{0}")]
     Undelivered(String),
-    /// The leader cannot take requests.
-    #[error(
-        "the leader, {0}, runs an earlier release, which takes no commands from other members; upgrade it"
-    )]
-    Outdated(Peer),
     /// A handler may have got the request, or may still get it until the next election.
     #[error("the connection to the leader ended before its answer")]
     Lost,

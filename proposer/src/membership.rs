@@ -89,11 +89,6 @@ pub enum RequestError {
     /// The request contradicts itself or the current members, for example because another member has the address.
     #[error("{0}")]
     Invalid(String),
-    /// The leader cannot take this request from another member.
-    #[error(
-        "the leader, {0}, runs an earlier release, which takes no changes of the members from other members; upgrade it first"
-    )]
-    Outdated(Peer),
 }
 
 fn names(peers: &[Peer]) -> String {

@@ -238,14 +238,6 @@ pub enum AbortReason {
     /// The log has failed, and accepts nothing until it is restarted.
     #[error("the log has failed: {0}")]
     Failed(String),
-    /// Another member of the cluster could not apply the transaction.
-    #[error(
-        "{member} runs an earlier release, which cannot apply this transaction; upgrade or remove that member first"
-    )]
-    Outdated {
-        /// That member.
-        member: Peer,
-    },
     /// The cluster has removed this member, so it receives no more transactions.
     #[error(
         "this member was removed from its cluster; use another member, or let the leader add this one again and then restart it"

@@ -1,5 +1,5 @@
-//! Tests that reach inside: openraft's own suite for storages, faults that the acceptance rule must survive, and a leader that knows
-//! fewer requests.
+//! Tests that reach inside: openraft's own suite for storages, faults that the acceptance rule must survive, and requests of an
+//! unknown kind.
 
 use std::io;
 use std::ops::Range;
@@ -12,7 +12,7 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use proposer::erased::{self, PayloadType};
 use proposer::log::{EntryId, EntryKind, SharedEntry};
 use proposer::testing::{Blob, End, Recorder};
-use proposer::{Peer, Proposer, Replica, StartError, Term};
+use proposer::{Proposer, Replica, StartError, Term};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, duplex, split};
 
@@ -24,9 +24,7 @@ use crate::storage::log::{Log, OnDurable};
 use crate::storage::log_store::LogStore;
 use crate::storage::state_machine::StateMachine;
 use crate::testing::TestCluster;
-use crate::{
-    Connection, InProcess, Raft, RaftOptions, RequestError, Storage, Transport, TransportFuture,
-};
+use crate::{Connection, InProcess, Raft, RaftOptions, Storage, Transport, TransportFuture};
 
 /// Makes storages in memory or on disk.
 struct Builder {
@@ -215,10 +213,10 @@ fn what_was_built_on_a_refused_proposal_is_skipped_by_all() {
     }
 }
 
-/// Gives the requests that release 0.2.2 does not know a kind that no release knows. So the other end refuses them as 0.2.2 does.
-struct ToPreviousRelease<T>(T);
+/// Gives changes of the members and roll calls a kind that no member knows.
+struct WithUnknownKinds<T>(T);
 
-impl<T: Transport> Transport for ToPreviousRelease<T> {
+impl<T: Transport> Transport for WithUnknownKinds<T> {
     fn address(&self) -> String {
         self.0.address()
     }
@@ -233,7 +231,11 @@ impl<T: Transport> Transport for ToPreviousRelease<T> {
                     while let Ok(len) = requests.read_u32_le().await {
                         let mut frame = vec![0; len as usize];
                         requests.read_exact(&mut frame).await?;
-                        frame[0] = if frame[0] > 11 { 99 } else { frame[0] };
+                        frame[0] = if matches!(frame[0], 14 | 17) {
+                            99
+                        } else {
+                            frame[0]
+                        };
                         to_far
                             .write_all(&[&len.to_le_bytes(), &*frame].concat())
                             .await?;
@@ -255,23 +257,32 @@ impl<T: Transport> Transport for ToPreviousRelease<T> {
 }
 
 #[test]
-fn a_leader_of_the_previous_release_is_named_when_a_follower_changes_the_members() {
+fn a_request_of_an_unknown_kind_is_refused() {
     let network = InProcess::new();
-    let transport = move |id| ToPreviousRelease(network.member(&format!("member-{id}")));
-    let cluster =
-        TestCluster::start_with(3, move |id, member| member.transport(transport(id)), record);
-    let (leader, follower) = (cluster.leader(), cluster.follower());
-    assert_eq!(
-        follower.raft.remove_member(follower.id).wait(),
-        Err(RequestError::Outdated(Peer::new(&leader.address)))
+    let transport = move |id| WithUnknownKinds(network.member(&format!("member-{id}")));
+    let options = RaftOptions {
+        commit_timeout: Duration::from_millis(500),
+        ..RaftOptions::default()
+    };
+    let cluster = TestCluster::start_with(
+        3,
+        move |id, member| member.transport(transport(id)).options(options.clone()),
+        record,
     );
-    assert_eq!(leader.raft.members().len(), 3);
+    // On a busy machine, an attempt may end during an election.
+    let is_refused = |_| {
+        let follower = cluster.follower();
+        let removed = follower.raft.remove_member(follower.id).wait();
+        removed.is_err_and(|error| error.to_string().contains("unknown kind of request: 99"))
+    };
+    assert!((0..100).any(is_refused));
+    assert_eq!(cluster.leader().raft.members().len(), 3);
 }
 
 #[test]
-fn members_of_an_earlier_release_count_for_the_quorum_of_a_force() {
+fn members_that_refuse_the_roll_call_count_for_the_quorum_of_a_force() {
     let network = InProcess::new();
-    let transport = move |id| ToPreviousRelease(network.member(&format!("member-{id}")));
+    let transport = move |id| WithUnknownKinds(network.member(&format!("member-{id}")));
     let cluster =
         TestCluster::start_with(3, move |id, member| member.transport(transport(id)), record);
     let (own, ended) = (cluster.follower().id, cluster.leader().raft.cluster_id());

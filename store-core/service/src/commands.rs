@@ -313,7 +313,6 @@ where
                 Answer::Unknown(format!("the leader's answer cannot be decoded: {error}"))
             }),
             Err(ForwardError::Undelivered(what)) => Answer::Retry(what),
-            Err(error @ ForwardError::Outdated(_)) => Answer::Unavailable(error.to_string()),
             Err(error) => Answer::Unknown(error.to_string()),
         }
     }

@@ -195,7 +195,7 @@ fn apply<C: TypedCommand>(
 fn answer(
     ended: Result<Committed<(Decision, Option<Version>)>, TransactionError<Answer>>,
 ) -> Answer {
-    use AbortReason::{NoSpace, Outdated, OverQuota, TooLarge, TooManyChanges};
+    use AbortReason::{NoSpace, OverQuota, TooLarge, TooManyChanges};
     match ended {
         Ok(Committed {
             value: ((outcome, refusal), first),
@@ -212,7 +212,7 @@ fn answer(
             TooLarge { size, max } => Answer::TooMuch(Excess::Bytes { size, max }),
             TooManyChanges { changes, max } => Answer::TooMuch(Excess::Changes { changes, max }),
             OverQuota { size, quota } => Answer::OverQuota { size, quota },
-            NoSpace { .. } | Outdated { .. } => Answer::Unavailable(reason.to_string()),
+            NoSpace { .. } => Answer::Unavailable(reason.to_string()),
             _ => Answer::Retry(reason.to_string()),
         },
         Err(TransactionError::Unknown { reason, .. }) => Answer::Unknown(reason.to_string()),

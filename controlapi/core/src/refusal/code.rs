@@ -104,7 +104,6 @@ impl Refusal {
                 | AbortReason::TooManyChanges { .. }
                 | AbortReason::NoSpace { .. }
                 | AbortReason::OverQuota { .. } => Code::ResourceExhausted,
-                AbortReason::Outdated { .. } => Code::FailedPrecondition,
                 AbortReason::NotLeader { .. }
                 | AbortReason::NoQuorum { .. }
                 | AbortReason::FlushOverdue { .. }

@@ -19,7 +19,7 @@ use crate::base::types::{
 const BLANK: u8 = 0;
 const GROUP: u8 = 1;
 const MEMBERSHIP: u8 = 2;
-/// A group whose versions have leapt. A member with version 1 of the protocol would skip it silently; an unknown kind stops that member.
+/// A group whose versions have leapt. It differs from `GROUP` only in this byte, which stored logs contain.
 const LEAPT_GROUP: u8 = 3;
 
 /// Appends encoded values.

@@ -147,7 +147,7 @@ async fn exchange(member: Arc<Member>, peer: u64, address: String, news: Arc<Not
                 }
             }
         }
-        if failing_since.is_some() || contact.is_outdated {
+        if failing_since.is_some() {
             sleep(interval).await;
         } else {
             sleep(REPORT_EVERY).await;

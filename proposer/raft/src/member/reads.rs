@@ -20,9 +20,8 @@
 //! index covers them. A handover is no exception: the successor skips the wait for the lease, but it needs the same votes.
 //!
 //! # Two round trips
-//! If a condition fails, or a member of release 0.2.9 refuses probes, the leader asks its quorum before it answers. The follower does not
-//! take its word for it, because a leader of release 0.2.4 may count an older answer. If the two are no majority, the follower passes a
-//! heartbeat of the leader on to the other voters.
+//! If a condition or the leader's probe fails, the follower asks for a read index, and the leader asks its quorum before it answers. The
+//! follower then checks the majority for itself. If the two are no majority, it passes a heartbeat of the leader on to the other voters.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -142,7 +141,7 @@ impl Member {
 
     /// Returns an index that covers everything committed before the call, after one round trip. Returns `None` if a condition fails.
     async fn probe_index(&self, leader: u64, awaited: &mut String) -> Option<u64> {
-        let (id, peers) = (self.shared.id, &self.shared.peers);
+        let id = self.shared.id;
         let state = self.raft.with_raft_state(|state| {
             (
                 Answer::of(state),
@@ -158,7 +157,7 @@ impl Member {
         let ask = async |other| (other, self.probes.ask(other, members).await);
         let mut pending: FuturesUnordered<_> = asked.into_iter().map(ask).collect();
         let mut answers = BTreeMap::from([(id, Some(own))]);
-        while !peers.any_refuses_probes() {
+        loop {
             answers.extend([pending.next().await?]);
             let Some(&led) = answers.get(&leader) else {
                 continue;
@@ -172,7 +171,6 @@ impl Member {
             }
             NOT_CONFIRMED.clone_into(awaited);
         }
-        None
     }
 
     async fn apply_through(&self, index: u64, awaited: &mut String) -> Result<(), String> {

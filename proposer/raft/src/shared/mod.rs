@@ -101,9 +101,9 @@ pub(crate) struct MemberState {
     /// Number of pre-votes that this member has asked for.
     #[cfg(test)]
     pub(crate) pre_votes: AtomicU64,
-    /// Whether this member refuses probes, and answers the reads of followers without a confirmation, as release 0.2.4 may.
+    /// Whether this member fails all probes, so that reads on its followers take two round trips.
     #[cfg(test)]
-    pub(crate) counts_old_answers: AtomicBool,
+    pub(crate) fails_probes: AtomicBool,
 }
 
 /// The question that a [`Confirmation`] answers.
@@ -174,7 +174,7 @@ impl MemberState {
             #[cfg(test)]
             pre_votes: AtomicU64::new(0),
             #[cfg(test)]
-            counts_old_answers: AtomicBool::new(false),
+            fails_probes: AtomicBool::new(false),
         }
     }
 
@@ -183,13 +183,6 @@ impl MemberState {
         // Without the lock, which the member's thread needs: it visits all objects of a restore.
         let lacks_space = self.peers.is_disk_full() && proposal.payload.grows();
         let mut intake = lock(&self.intake);
-        if proposal.id.version.has_leapt()
-            && intake.begins_epoch(&proposal)
-            && let Some(member) = self.peers.outdated()
-        {
-            let reason = AbortReason::Outdated { member };
-            return Err(Rejected { proposal, reason });
-        }
         let mut accepted = intake.accept(proposal, &self.options, lacks_space);
         if let Err(rejected) = &mut accepted {
             self.locate_disk(&mut rejected.reason);
@@ -406,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_leap_only_if_all_members_can_follow() {
+    fn a_leap_is_accepted_and_has_its_own_kind_of_entry() {
         let shared = state();
         let addresses = BTreeMap::from([1, 2].map(|id| (id, format!("node-{id}"))));
         shared.members_changed(&Membership::new(vec![BTreeSet::from([1, 2])], addresses).unwrap());
@@ -424,20 +417,11 @@ mod tests {
             epoch: Epoch::new(7),
             payload: erased::payload(Blob::new(1, 1)),
         };
-        shared.peers.hear(2, |peer| peer.is_outdated = true);
-        let Rejected { proposal, reason } = shared.accept(leap).unwrap_err();
-        assert!(
-            reason
-                .to_string()
-                .starts_with("node-2 runs an earlier release")
-        );
-        // Its kind stops an outdated member that was away.
         assert_eq!(
-            crate::base::codec::encode_group(std::slice::from_ref(&proposal))[0],
+            crate::base::codec::encode_group(std::slice::from_ref(&leap))[0],
             3
         );
-        shared.peers.hear(2, |peer| peer.is_outdated = false);
-        shared.accept(proposal).unwrap();
+        shared.accept(leap).unwrap();
     }
 
     /// A new member, which knows of none, did not save how far the log was committed.

@@ -12,7 +12,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use proposer::Peer;
 use proposer::log::ADVICE;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -62,10 +61,6 @@ pub(crate) struct Contact {
     is_flush_overdue: bool,
     /// Whether it writes the same formats as this member.
     pub(crate) has_same_formats: bool,
-    /// Whether it speaks only version 1 of the protocol, without reports and leaps.
-    pub(crate) is_outdated: bool,
-    /// Whether it has refused a probe since its last greeting, as release 0.2.9 does.
-    pub(crate) refuses_probes: bool,
 }
 
 impl Contact {
@@ -112,20 +107,6 @@ impl Peers {
     pub(crate) fn contact(&self, peer: u64) -> Contact {
         let state = lock(&self.state);
         state.contacts.get(&peer).cloned().unwrap_or_default()
-    }
-
-    /// Returns a member that is known to speak only version 1 of the protocol.
-    pub(crate) fn outdated(&self) -> Option<Peer> {
-        let state = lock(&self.state);
-        let mut outdated = state.contacts.values().filter(|peer| peer.is_outdated);
-        outdated.find_map(|peer| peer.listed.as_ref().map(Peer::new))
-    }
-
-    pub(crate) fn any_refuses_probes(&self) -> bool {
-        lock(&self.state)
-            .contacts
-            .values()
-            .any(|peer| peer.refuses_probes && peer.listed.is_some())
     }
 
     /// Records the members that the log lists, and forgets those that it has ceased to list.
@@ -246,23 +227,16 @@ impl Peers {
         for (member, entry) in stored_positions::decode(&mut from)? {
             self.stored.raise(member, entry);
         }
-        // The report of release 0.2.2 ends here.
-        let is_flush_overdue = !from.0.is_empty() && from.flag()?;
+        let is_flush_overdue = from.flag()?;
         self.hear(peer, |peer| peer.is_flush_overdue = is_flush_overdue);
         self.check_own_log()
     }
-}
-
-/// Appends a report that has nothing but the address of its sender.
-pub(crate) fn write_blank_report(address: &str, out: &mut Vec<u8>) {
-    Peers::new(0, Duration::ZERO, Arc::default(), Arc::default()).write_report(address, out);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const VERSION_2: &[u8] = include_bytes!("../../tests/fixtures/report-2");
     const WITH_OVERDUE_FLUSH: &[u8] = include_bytes!("../../tests/fixtures/report-2-overdue");
 
     fn peers(id: u64) -> Peers {
@@ -285,14 +259,10 @@ mod tests {
         sender.flushes.run_for(proposer::FLUSH_OVERDUE_AFTER).await;
         sender.write_report("new", &mut report);
         assert_eq!(report, WITH_OVERDUE_FLUSH);
-        assert!(
-            report.starts_with(VERSION_2),
-            "release 0.2.2 ignores only the end"
-        );
         for (index, is_complete) in [(99, false), (100, true)] {
             let receiver = peers(2);
             receiver.hold(Some(LogId::new_term_index(3, index)));
-            assert_eq!(receiver.read_report(1, VERSION_2).is_ok(), is_complete);
+            assert_eq!(receiver.read_report(1, &report).is_ok(), is_complete);
             assert!(receiver.contact(1).is_disk_full);
             assert_eq!(
                 [1, 3].map(|id| receiver.contact(id).reported.unwrap()),
@@ -300,7 +270,9 @@ mod tests {
             );
         }
         let receiver = peers(3);
-        for (report, is_overdue) in [(WITH_OVERDUE_FLUSH, true), (VERSION_2, false)] {
+        *report.last_mut().unwrap() = 0;
+        report.extend(b"a later field");
+        for (report, is_overdue) in [(WITH_OVERDUE_FLUSH, true), (&report[..], false)] {
             receiver.read_report(1, report).unwrap();
             assert_eq!(receiver.is_flush_overdue(1), is_overdue);
         }

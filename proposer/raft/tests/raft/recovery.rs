@@ -7,7 +7,8 @@ use std::sync::Arc;
 use crate::support::*;
 use proposer::CompactionLimit;
 use proposer_raft::{
-    Connection, InProcess, MemberId, Raft, RaftBuilder, RaftOptions, Storage, Transport, TransportFuture,
+    Connection, InProcess, MemberId, Raft, RaftBuilder, RaftOptions, Storage, Transport,
+    TransportFuture,
 };
 use store_core::{Read, Store, Watch};
 use tokio::io::AsyncReadExt as _;
@@ -235,8 +236,8 @@ impl<T: Transport> Transport for Scripted<T> {
     }
 }
 
-/// Returns the connection to a member that answers the greeting, and then waits for its disk.
-fn slow_after_its_greeting() -> Connection {
+/// Returns a connection whose other end gives an empty answer, and then stays silent.
+fn with_an_invalid_answer() -> Connection {
     const EMPTY_ANSWER: &[u8] = &[1, 0, 0, 0, 128];
     // The connection keeps both ends of this pipe, so a read of it never ends.
     let (silence, unused) = tokio::io::duplex(1);
@@ -264,8 +265,8 @@ fn only_an_answer_or_a_refused_handshake_counts_for_the_quorum() {
             Some("member 2 at member-2 may run (certificate expired)"),
         ),
         (
-            || Ok(slow_after_its_greeting()),
-            Some("member 2 at member-2 runs"),
+            || Ok(with_an_invalid_answer()),
+            Some("member 2 at member-2 may run (the answer to a roll call is cut off)"),
         ),
     ];
     for (case, (connect, answer)) in cases.into_iter().enumerate() {

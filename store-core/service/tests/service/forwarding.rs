@@ -4,7 +4,7 @@ use std::assert_matches;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proposer::{ForwardError, Peer, Term};
+use proposer::{ForwardError, Term};
 use store_core::{Store, StoreOptions};
 use store_service::{CommandError, CommandOptions, Commands};
 use tokio::time::timeout;
@@ -37,17 +37,15 @@ async fn an_error_says_whether_the_command_may_be_applied() {
         ForwardError::Lost,
         ForwardError::Undelivered("away".to_owned()),
     );
-    let old = ForwardError::Outdated(Peer::new("b"));
     for (errors, has_id, applied, expected) in [
         (vec![away.clone(); 3], false, 1, "1"),
         (vec![lost.clone(); 3], true, 1, "1"),
         (vec![lost.clone()], false, 1, "it is not known"),
-        (vec![old.clone(), lost], true, 1, "it is not known"),
         (
-            vec![old],
+            [vec![away.clone(); 999], vec![lost]].concat(),
             true,
-            0,
-            "the command was not applied: the leader, b, runs an earlier release",
+            1,
+            "it is not known",
         ),
         (
             vec![away; 999],

@@ -293,12 +293,6 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
         replacement: ".rev().take(if BUG { 1 } else { 2 }).all(has_majority)",
     },
     Edit {
-        what: "a follower takes the word of a leader that counts old answers",
-        file: "proposer/raft/src/member/reads.rs",
-        original: "self.confirm_leader(read.leader, since).await",
-        replacement: "if BUG { return Ok(()); } self.confirm_leader(read.leader, since).await",
-    },
-    Edit {
         what: "an answer counts from its arrival",
         file: "proposer/raft/src/member/protocol/link.rs",
         original: "record.record(self.peer, sent.term, sent.at);",

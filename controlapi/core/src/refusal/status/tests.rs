@@ -209,9 +209,6 @@ fn of_one_kind() -> Vec<Refusal> {
             needed: 2,
         },
         Refusal::MemberRemoval { id: id.clone() },
-        Refusal::Aborted(AbortReason::Outdated {
-            member: proposer::Peer::new("10.0.0.3:2377"),
-        }),
         Refusal::ManagerAvailability { id: id.clone() },
         Refusal::NodeUp { id: id.clone() },
         Refusal::NoCluster,

@@ -13,8 +13,8 @@ use crate::base::codec::{Decoder, Encode};
 use crate::base::member_change::MemberChange;
 use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
+use crate::member::protocol::kind;
 use crate::member::protocol::link::Link;
-use crate::member::protocol::{is_unknown_kind, kind};
 
 /// The first byte of an answer.
 mod outcome {
@@ -123,18 +123,11 @@ async fn attempt(
     let answer = link
         .call(Frame::new(kind::CHANGE, |out| encode_change(change, out)))
         .await;
-    match answer.and_then(|answer| decode_answer(&answer)) {
-        Ok(attempt) => attempt,
-        Err(error) if !is_unknown_kind(&error) => {
+    answer
+        .and_then(|answer| decode_answer(&answer))
+        .unwrap_or_else(|error| {
             Attempt::TryAgain(format!("cannot reach the member at {address}: {error}"))
-        }
-        Err(_) if leader.is_some() => {
-            Attempt::Ended(Err(RequestError::Outdated(Peer::new(address))))
-        }
-        Err(_) => Attempt::TryAgain(format!(
-            "the member at {address} runs an earlier release; upgrade it first"
-        )),
-    }
+        })
 }
 
 /// Answers the request of another member.

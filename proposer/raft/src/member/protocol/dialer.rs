@@ -79,16 +79,9 @@ impl Dialer {
     /// # Errors
     /// If this member must not use the connection, because it has forgotten what it stored.
     pub(super) fn meet(&self, greeting: &Greeting<'_>) -> io::Result<()> {
-        let is_outdated = greeting.version < 2;
         self.peers.hear(greeting.sender, |peer| {
             peer.has_same_formats = *greeting.formats == *self.formats;
-            peer.is_outdated = is_outdated;
-            // It may have been upgraded.
-            peer.refuses_probes = false;
         });
-        if is_outdated {
-            return self.peers.check_own_log();
-        }
         self.peers.read_report(greeting.sender, greeting.report)
     }
 }

@@ -8,7 +8,7 @@
 //!
 //! A connection is valid only in the term in which the leader has accepted it. The network may deliver a request long after its caller
 //! has given up, and has read under another leader that nothing happened. So a leader of a later term refuses the request as if it had no
-//! handler, and closes the connection. That needs nothing from the follower, whichever release it runs.
+//! handler, and closes the connection. That needs nothing from the follower.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,7 +18,7 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use proposer::{ForwardError, Peer, Term};
+use proposer::{ForwardError, Term};
 use tokio::time::{Instant, timeout};
 
 use crate::base::codec::{Decoder, Encode, malformed};
@@ -95,9 +95,6 @@ async fn connect(member: &Member) -> Result<Channel, ForwardError> {
         |error| ForwardError::Undelivered(format!("cannot reach the leader at {address}: {error}"));
     let link = member.links.get(id, address, Lane::Forwarding);
     let mut channel = link.lock().await.take_channel().await.map_err(failed)?;
-    if member.shared.peers.contact(id).is_outdated {
-        return Err(ForwardError::Outdated(Peer::new(address)));
-    }
     channel
         .send(Frame::new(kind::FORWARD, |_| {}))
         .await

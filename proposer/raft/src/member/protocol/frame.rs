@@ -19,7 +19,7 @@ use tokio::time::interval;
 use crate::base::codec::{Encode as _, malformed};
 use crate::base::large::{freed_aside, is_large};
 use crate::base::types::Types;
-use crate::member::protocol::{decode_error, kind};
+use crate::member::protocol::kind;
 use crate::shared::intake::STATE_BYTES_MAX;
 use crate::transport::Connection;
 
@@ -95,7 +95,7 @@ impl Frame {
     pub(crate) fn answer(kind: u8, content: Vec<u8>) -> io::Result<Vec<u8>> {
         match kind {
             kind::ANSWER => Ok(content),
-            kind::ERROR => Err(decode_error(&content)),
+            kind::ERROR => Err(io::Error::other(String::from_utf8_lossy(&content))),
             other => Err(malformed(format!("unknown kind of answer: {other}"))),
         }
     }

@@ -7,7 +7,7 @@
 //! | .. | oldest and newest version that the sender speaks |
 //! | .. | the IDs of the sender and of the member that it wants to reach |
 //! | .. | the [formats](proposer::Payload::formats) in which the sender writes payloads, with their length |
-//! | .. | since version 2: the sender's [report](crate::shared::peers) |
+//! | .. | the sender's [report](crate::shared::peers) |
 //!
 //! The answer has the version of the connection, the newest that both ends speak, and the formats and the report of the other end.
 //! So later releases can be installed one member at a time.
@@ -26,7 +26,7 @@ const MAGIC: [u8; 8] = *b"statraft";
 /// Increase this with every change of the messages that older members cannot read. Speak the version before, too, so that a cluster
 /// can be upgraded member by member.
 const VERSION: u64 = 2;
-const VERSION_MIN: u64 = 1;
+const VERSION_MIN: u64 = 2;
 
 /// An accepted greeting.
 #[derive(Debug)]
@@ -36,7 +36,6 @@ pub(super) struct Greeting<'a> {
     /// The formats in which the sender writes payloads.
     pub(super) formats: &'a [u8],
     pub(super) sender: u64,
-    /// Empty in version 1.
     pub(super) report: &'a [u8],
 }
 
@@ -118,13 +117,10 @@ mod tests {
     #[test]
     fn both_ends_use_the_newest_version_that_they_have_in_common() {
         let log = MemoryLog::default();
-        for (versions, common) in [([1, 1], 1), ([1, 9], 2)] {
+        for versions in [[1, 2], [2, 2], [2, 9]] {
             let greeting = greeting_of(7, versions, 2);
             let accepted = accept(&greeting, 2, &log).unwrap();
-            assert_eq!(
-                (accepted.version, accepted.formats),
-                (common, &b"formats"[..])
-            );
+            assert_eq!((accepted.version, accepted.formats), (2, &b"formats"[..]));
         }
     }
 
@@ -133,13 +129,14 @@ mod tests {
         let log = MemoryLog::default();
         let refusal = |greeting: &[u8]| accept(greeting, 2, &log).unwrap_err().to_string();
         assert_eq!(
-            refusal(&greeting_of(7, [1, 1], 3)),
+            refusal(&greeting_of(7, [2, 2], 3)),
             "this is member 2, not 3"
         );
         assert_eq!(
             refusal(&greeting_of(7, [8, 9], 2)),
-            "this member speaks versions 1 to 2 of the protocol, the other one 8 to 9; upgrade a cluster by one release at a time"
+            "this member speaks versions 2 to 2 of the protocol, the other one 8 to 9; upgrade a cluster by one release at a time"
         );
+        assert!(refusal(&greeting_of(7, [1, 1], 2)).contains("the other one 1 to 1"));
         assert_eq!(refusal(b"GET / HT"), "the other end is not a member");
         assert_eq!(log.cluster(), None);
     }
@@ -147,7 +144,7 @@ mod tests {
     #[test]
     fn a_new_member_adopts_the_cluster_and_refuses_others() {
         let log = MemoryLog::default();
-        let greet = |cluster| accept(&greeting_of(cluster, [1, 1], 2), 2, &log).map(drop);
+        let greet = |cluster| accept(&greeting_of(cluster, [2, 2], 2), 2, &log).map(drop);
         greet(7).unwrap();
         greet(7).unwrap();
         let error = greet(8).unwrap_err().to_string();

@@ -16,9 +16,8 @@ use crate::base::codec::{Decoder, Encode as _};
 use crate::base::sync::lock;
 use crate::base::types::{LogId, Membership, Types};
 use crate::member::protocol::frame::Frame;
+use crate::member::protocol::kind;
 use crate::member::protocol::link::{Lane, Link, Links};
-use crate::member::protocol::{is_unknown_kind, kind};
-use crate::shared::peers::Peers;
 
 /// Probes in flight to one member: about one per millisecond of a long round trip. Further readers share the next probe.
 const IN_FLIGHT_MAX: usize = 256;
@@ -69,18 +68,13 @@ type Reader = oneshot::Sender<Answer>;
 /// Sends the probes of a member, with one task for each other member.
 pub(crate) struct Probes {
     links: Arc<Links>,
-    peers: Arc<Peers>,
     queues: Mutex<BTreeMap<u64, UnboundedSender<Reader>>>,
 }
 
 impl Probes {
-    pub(crate) fn new(links: Arc<Links>, peers: Arc<Peers>) -> Self {
+    pub(crate) fn new(links: Arc<Links>) -> Self {
         let queues = Mutex::default();
-        Self {
-            links,
-            peers,
-            queues,
-        }
+        Self { links, queues }
     }
 
     /// Returns the answer to a probe that is sent after this call. Returns `None` if the member fails or refuses.
@@ -99,16 +93,14 @@ impl Probes {
     }
 
     fn start(&self, peer: u64, address: String) -> UnboundedSender<Reader> {
-        let (links, peers) = (Arc::clone(&self.links), Arc::clone(&self.peers));
+        let links = Arc::clone(&self.links);
         let (sender, mut queue) = unbounded_channel();
         let task = async move {
             let mut first = Vec::new();
             while queue.recv_many(&mut first, usize::MAX).await > 0 {
                 let link = links.get(peer, &address, Lane::Probes);
-                let ended = exchange(&mut *link.lock().await, take(&mut first), &mut queue).await;
-                if ended.as_ref().is_err_and(is_unknown_kind) {
-                    peers.hear(peer, |peer| peer.refuses_probes = true);
-                }
+                // An error drops the waiting readers, which then ask the leader.
+                let _ = exchange(&mut *link.lock().await, take(&mut first), &mut queue).await;
             }
         };
         tokio::spawn(task.boxed());

@@ -44,7 +44,7 @@ pub(crate) async fn ask_regularly(member: Arc<Member>, peer: u64, address: Strin
         );
         let link = member.links.get(peer, &address, Lane::Reads);
         let answer = link.lock().await.ask_if_removed().await;
-        // A member that cannot tell refuses, and so does release 0.2.2. The next round asks again.
+        // A member that cannot tell refuses. The next round asks again.
         if let Ok(Some(unlisted)) = answer.and_then(|answer| decode(&answer))
             && was_listed_before(unlisted, committed, newest)
             && is_silent()

@@ -16,9 +16,7 @@ use crate::base::types::LogId;
 use crate::member::protocol::dialer::Dialer;
 use crate::member::protocol::first_frame::answer_once;
 use crate::member::protocol::frame::{Channel, Frame};
-use crate::member::protocol::greeting::greeting;
-use crate::member::protocol::{is_unknown_kind, kind, probe};
-use crate::shared::peers::write_blank_report;
+use crate::member::protocol::kind;
 use crate::storage::log_store::log_id;
 use crate::transport::failure::ConnectFailure;
 
@@ -80,11 +78,10 @@ fn instance(dialer: &Dialer) -> u64 {
 pub(crate) enum Presence {
     /// A member that has a log.
     Answers(Answer),
-    /// A member of release 0.2.11 or earlier, which says only that it has a log.
-    Runs,
     /// A member without a log.
     Empty,
-    /// Something refuses this member. It may still work with the others, for example if this member's certificate has expired.
+    /// Something refuses this member, or gives no valid answer. It may still work with the others, for example if
+    /// this member's certificate has expired.
     Refuses(io::Error),
     Unreachable(io::Error),
     /// This process could not even try to connect.
@@ -94,7 +91,7 @@ pub(crate) enum Presence {
 impl fmt::Display for Presence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Answers(_) | Self::Runs => f.write_str("runs"),
+            Self::Answers(_) => f.write_str("runs"),
             Self::Empty => f.write_str("is empty, and does not count"),
             Self::Refuses(error) => write!(f, "may run ({error})"),
             Self::Unreachable(error) => write!(f, "is not reached, and does not count ({error})"),
@@ -133,8 +130,8 @@ pub(crate) async fn answer_while_forcing(dialer: &Dialer) -> ! {
     answer_once(&*dialer.transport, Arc::new(answer)).await
 }
 
-/// Asks what is at the address of the member `peer`.
-pub(crate) async fn roll_call(dialer: &Dialer, peer: u64, address: &str) -> Presence {
+/// Asks what is at the address of a member.
+pub(crate) async fn roll_call(dialer: &Dialer, address: &str) -> Presence {
     let asked = async {
         let mut channel = connect(dialer, address).await?;
         let answer = call(&mut channel, Frame::new(kind::ROLL_CALL, |_| {})).await;
@@ -143,35 +140,9 @@ pub(crate) async fn roll_call(dialer: &Dialer, peer: u64, address: &str) -> Pres
     match timeout(TIMEOUT, asked).await {
         Ok(Ok(Ok(Answer { last: None, .. }))) => Presence::Empty,
         Ok(Ok(Ok(answer))) => Presence::Answers(answer),
-        // Release 0.2.11 refuses a connection that does not begin with a greeting.
-        Ok(Ok(Err(_))) => greet_and_probe(dialer, peer, address).await,
+        // Something has accepted the connection. If it did not count, a force could split a cluster that works.
+        Ok(Ok(Err(error))) => Presence::Refuses(error),
         Ok(Err(not_connected)) => not_connected,
-        Err(late) => Presence::Unreachable(late.into()),
-    }
-}
-
-/// Asks a member that does not know the roll call. The greeting names no cluster and reports no positions, so it changes nothing either.
-async fn greet_and_probe(dialer: &Dialer, peer: u64, address: &str) -> Presence {
-    let mut has_greeted = false;
-    let asked = async {
-        let mut channel = connect(dialer, address).await?;
-        let mut report = Vec::new();
-        write_blank_report(&dialer.transport.address(), &mut report);
-        let greeting = greeting(dialer.id, peer, None, &dialer.formats, &report);
-        let greeted = call(&mut channel, greeting).await;
-        greeted.map_err(Presence::Refuses)?;
-        has_greeted = true;
-        let answer = call(&mut channel, Frame::new(kind::PROBE, |_| {})).await;
-        Ok(answer.and_then(|content| probe::Answer::decode(&content)))
-    };
-    match timeout(TIMEOUT, asked).await {
-        Ok(Ok(Ok(answer))) if answer.membership.is_none() => Presence::Empty,
-        // Release 0.2.9 refuses probes.
-        Ok(Ok(Err(error))) if !is_unknown_kind(&error) => Presence::Refuses(error),
-        Ok(Ok(_)) => Presence::Runs,
-        Ok(Err(not_greeted)) => not_greeted,
-        // A member answers a probe only once its disk has stored its vote.
-        Err(_) if has_greeted => Presence::Runs,
         Err(late) => Presence::Unreachable(late.into()),
     }
 }

@@ -52,7 +52,7 @@ async fn ask_all<'a>(
 ) -> Vec<Asked<'a>> {
     let all: BTreeSet<_> = members.nodes().chain(listed).collect();
     let asked = all.into_iter().map(async |(expected, address)| {
-        let presence = roll_call(dialer, *expected, address).await;
+        let presence = roll_call(dialer, address).await;
         let id = match presence {
             Presence::Answers(answer) if answer.is_from(dialer) => return None,
             Presence::Answers(Answer { id, .. }) => id,
@@ -98,8 +98,8 @@ fn quorum(all: &[Asked<'_>], dialer: &Dialer, members: &Membership) -> Option<St
     let voters: BTreeSet<_> = members.voter_ids().collect();
     let asked = || all.iter().filter(|asked| voters.contains(&asked.id));
     let may_run = |asked: &&Asked<'_>| {
-        use Presence::{Answers, Refuses, Runs};
-        matches!(asked.presence, Answers(_) | Runs | Refuses(_))
+        use Presence::{Answers, Refuses};
+        matches!(asked.presence, Answers(_) | Refuses(_))
     };
     let mut left: BTreeSet<_> = asked().filter(may_run).map(|asked| asked.id).collect();
     left.extend(voters.get(&dialer.id));

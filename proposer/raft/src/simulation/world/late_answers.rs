@@ -35,8 +35,8 @@ impl World {
             return;
         };
         let old = self.nodes[place].process.clone().unwrap();
-        let counts_old_answers = &old.member.shared.counts_old_answers;
-        counts_old_answers.store(self.random.one_in(2), Ordering::Relaxed);
+        let fails_probes = &old.member.shared.fails_probes;
+        fails_probes.store(self.random.one_in(2), Ordering::Relaxed);
         let voters: Vec<_> = old.member.raft.voter_ids().collect();
         let follower = (0..self.nodes.len()).find(|other| {
             let has_vote = voters.contains(&self.nodes[*other].id.get());
@@ -70,7 +70,7 @@ impl World {
                 }));
             }
         }
-        // Beside an old release, a follower asks for one read at a time, and an earlier one may be waiting.
+        // Without probes, a follower asks for one read at a time, and an earlier one may be waiting.
         self.pause(1_200).await;
         let has_given_up = is_replaced.is_ok() && !old.leads();
         for wire in &answers {

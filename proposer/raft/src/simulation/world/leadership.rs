@@ -589,7 +589,7 @@ impl World {
         leader
             .member
             .shared
-            .counts_old_answers
+            .fails_probes
             .store(true, Ordering::Relaxed);
         self.cut_off(own, &others[1..]);
         let [lonely, reader] = [0, 1].map(|at| self.nodes[others[at]].process.clone().unwrap());

@@ -32,19 +32,13 @@ fn a_cluster_survives_reads_in_one_round_trip() {
             if others.len() > 3 {
                 return;
             }
-            // A refusal counts until the next greeting. The first read opens a connection.
-            let is_old = &leader.member.shared.counts_old_answers;
-            is_old.store(true, Ordering::Relaxed);
+            // Without the leader's probe, reads take longer, but only until a probe works again.
+            let fails_probes = &leader.member.shared.fails_probes;
+            fails_probes.store(true, Ordering::Relaxed);
             for _ in 0..2 {
-                world.round_trips(others[0], 1).await;
+                assert!(world.round_trips(others[0], 1).await > 1);
             }
-            is_old.store(false, Ordering::Relaxed);
-            assert!(world.round_trips(others[0], 1).await > 1);
-            // An upgrade closes the connections.
-            world.links.set_round_trip(Duration::ZERO);
-            world.break_connections().await;
-            let (_, _, others) = world.prepare_reads().await;
-            world.links.set_round_trip(ROUND_TRIP);
+            fails_probes.store(false, Ordering::Relaxed);
             assert_eq!(world.round_trips(others[0], 1).await, 1);
         },
     );

@@ -40,8 +40,8 @@ pub trait Cluster: Send + Sync {
     /// Sends a request to the handler of the other member that leads, and returns its answer.
     fn forward(&self, request: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>>;
 
-    /// Returns the size limit of a forwarded request and of its answer, in bytes. The default, `None`, states none.
-    #[doc(hidden)]
+    /// Returns the size limit of a forwarded request and of its answer, in bytes. `Commands` of `store-service` lowers its own
+    /// limits to fit. The default, `None`, states no limit.
     fn forward_bytes_max(&self) -> Option<usize> {
         None
     }
@@ -64,14 +64,15 @@ pub trait Cluster: Send + Sync {
 
     /// Returns the size limit of a transaction that [restores](crate::Proposal::is_restore_over) a backup, in bytes. A store then refuses
     /// a larger backup before it [raises the term](crate::Quorum::raise_term). The default, `None`, leaves the refusal to the log.
-    #[doc(hidden)]
     fn restore_bytes_max(&self) -> Option<usize> {
         None
     }
 
     /// Fails with [`AbortReason::NoSpace`] if this member leads, and its disk cannot hold both the log entry of a restore and the restored
     /// state. A store asks before it writes anything. The default never fails.
-    #[doc(hidden)]
+    ///
+    /// # Errors
+    /// If the disk lacks that space.
     fn check_room(&self, entry_bytes: usize, state_bytes: u64) -> Result<(), AbortReason> {
         let _ = (entry_bytes, state_bytes);
         Ok(())

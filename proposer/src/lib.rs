@@ -49,7 +49,6 @@ mod membership;
 
 mod log_stats;
 
-#[doc(hidden)]
 pub mod process;
 
 mod proposer;

@@ -60,7 +60,7 @@ impl Default for LogStats {
 }
 
 impl LogStats {
-    #[doc(hidden)]
+    /// Counts a write that has taken this long to become durable.
     pub fn record_flush(&mut self, took: Duration) {
         self.flush_time += took;
         if let Some((_, count)) = self.flushes.iter_mut().find(|(bound, _)| took <= *bound) {
@@ -68,7 +68,7 @@ impl LogStats {
         }
     }
 
-    #[doc(hidden)]
+    /// Records that an attempt to save a checkpoint has just ended, with its error if it has failed.
     pub fn record_checkpoint(&mut self, error: Option<&io::Error>) {
         self.checkpoint_error = error.map(ToString::to_string);
         match error {

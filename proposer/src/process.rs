@@ -5,7 +5,7 @@ use std::process;
 
 use crate::{AbortReason, StartError};
 
-/// The process that has opened a log. For this workspace; not a part of the stable API.
+/// The process that has opened a log: see [`Proposer::process`](crate::Proposer::process).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Process(u32);
 

@@ -167,15 +167,17 @@ pub trait Proposer<T>: Send + Sync + 'static {
         (inner.key)(inner.proposer)
     }
 
-    /// For `Loopback`: whether the log encodes the payloads that it is given. A store then prepares their bytes.
-    #[doc(hidden)]
+    /// Whether the log encodes the payloads that it is given. A store then prepares their bytes while it builds a transaction.
+    ///
+    /// The default is true. Return false to save that work if the log keeps payloads only as values, like [`Loopback`](crate::Loopback).
     fn encodes_payloads(&self) -> bool {
         self.wrapped()
             .is_none_or(|inner| (inner.encodes_payloads)(inner.proposer))
     }
 
-    /// For our logs on disk: the process that has opened the log. A store asks once, and then refuses the calls of a forked child.
-    #[doc(hidden)]
+    /// Returns the process that has opened the log. A store asks once, and then refuses the calls of a forked child.
+    ///
+    /// Implement it if the log has threads, files or connections: record [`Process::current`] when you open it. The default is `None`.
     fn process(&self) -> Option<Process> {
         let inner = self.wrapped()?;
         (inner.process)(inner.proposer)

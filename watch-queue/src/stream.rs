@@ -28,8 +28,10 @@ impl<E: Topics> Subscriber<E> {
         }
     }
 
-    /// For `store-core`: polls for the next publication. Only the task of the latest call is woken.
-    #[doc(hidden)]
+    /// Polls for the next publication, for a future or a stream of your own. Only the task of the latest call is woken.
+    ///
+    /// # Errors
+    /// If the subscription has ended, like [`recv`](Self::recv).
     pub fn poll_recv(&self, context: &mut Context<'_>) -> Poll<Result<Batch<E>, RecvError>> {
         let mut received = self.try_recv();
         if matches!(received, Err(TryRecvError::Empty)) {

@@ -60,7 +60,7 @@ impl RaftLog {
         if self.has_unnumbered_history
             && let Some(first) = self.read(0..1, 1)?.first()
         {
-            // As long as entry 0 exists, a leader sends a new member only the log. `proposer-raft` 0.2.8 relies on this purge.
+            // As long as entry 0 exists, a leader sends a new member only the log.
             self.purge_to(first.id)?;
         }
         saved::remove_older(&state_dir.vault, Version::new(u64::MAX))

@@ -199,7 +199,7 @@ mod tests {
         let authority = crate::Authority::open(dir.path().join("key")).unwrap();
         authority.certify(&dir).unwrap();
         let own = Settings::of(&Identity::read(&dir).unwrap()).unwrap();
-        // As in release 0.2.11.
+        // Ends that offer resumption.
         let (mut client, mut server) = ((*own.client).clone(), (*own.server).clone());
         client.resumption = Resumption::default();
         (server.session_storage, server.send_tls13_tickets) =

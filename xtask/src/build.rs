@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use crate::command_line::CommandLine;
-use crate::workspace::{Metadata, root};
+use crate::workspace::Metadata;
 
 /// Builds `crates` in release mode, or `stated` and `statectl` if there are none.
 ///

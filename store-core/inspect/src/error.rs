@@ -15,7 +15,7 @@ use store_core::{NoState, PageError, Version, ViewError};
 use store_service::internal::http_forms::{
     BAD_REQUEST, Outcome, PROBLEM, Problem, REFUSED, SINCE, UNREADABLE_REFUSAL,
 };
-use store_service::{COMMAND_BYTES_MAX, CommandError, InvalidRequestId, Refusal};
+use store_service::{CommandError, InvalidRequestId, Refusal};
 
 use crate::json;
 

@@ -8,7 +8,7 @@ use proposer::{Cluster, ForwardError};
 use store_core::{Committed, Epoch, Kind, Schema, Store, Version};
 use tokio::time::timeout;
 
-use crate::command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, TypedCommand};
+use crate::command::{CommandError, CommandOptions, TypedCommand};
 use crate::command_stats::{CommandStats, Recorder};
 use crate::command_thread::CommandThread;
 use crate::evicted::Evicted;

@@ -2,7 +2,6 @@
 
 use crate::commit::write::{Size, WriteTx};
 use crate::object::error::DeleteError;
-use crate::object::query::Query;
 use crate::object::query::limited::Limited;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;

@@ -98,7 +98,7 @@ pub fn messagepack_head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
 #[cfg(feature = "derive")]
 #[must_use]
 pub fn stowed_header(bytes: &[u8]) -> Option<usize> {
-    object::messagepack::extension::header_len(bytes)
+    object::codec::messagepack::extension::header_len(bytes)
 }
 
 /// Whether two encodings have each byte equally often, so that the order of a `HashMap` does not count. Two values that only swap their

@@ -20,8 +20,6 @@ use std::cmp::Reverse;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use crate::object::key::order;
-
 /// Maximum length of an encoded key, in bytes. Longer keys are rejected with an error.
 ///
 /// 64 KiB is far more than any name needs, and limits the size of the pages that hold such keys.

@@ -9,7 +9,6 @@ use crate::object::key::KeyBuf;
 use crate::schema::event::Event;
 use crate::schema::kind::KindDef;
 use crate::schema::{Schema, kind_of};
-use crate::view::read::Read as _;
 use crate::view::snapshot::Snapshot;
 use crate::watch::subscription::EventBatch;
 

@@ -15,7 +15,6 @@ use crate::saved::check::BackupReport;
 use crate::saved::save;
 use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::store::read::ViewError;
 use crate::view::snapshot::Snapshot;

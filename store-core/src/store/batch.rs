@@ -1,6 +1,6 @@
 //! Batches: many small steps, committed in as few transactions as the limits allow.
 
-use proposer::{AbortReason, AnyProposer, Proposer, Version};
+use proposer::{AbortReason, Version};
 
 use crate::commit::pipeline::Attempt;
 use crate::commit::timer::Operation;
@@ -8,7 +8,6 @@ use crate::commit::transaction::OpenTransaction;
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::wait::pending::Pending;
 

@@ -4,12 +4,12 @@
 
 use std::fmt;
 
-use proposer::{AbortReason, Proposer};
+use proposer::AbortReason;
 
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::schema::Schema;
-use crate::schema::changes::{Changes, exempt_len};
+use crate::schema::changes::exempt_len;
 use crate::store::Store;
 
 /// Items in flight at most. Enough to keep the log busy; more would only take memory, and make other writers wait behind them.

@@ -1,13 +1,12 @@
 //! Deletes an object with a cascade of any size, in short transactions that follow each other.
 
-use proposer::{AbortReason, Epoch, Proposer};
+use proposer::{AbortReason, Epoch};
 
 use crate::commit::cascade_portion::CascadePortion;
 use crate::commit::portion::Deleted;
 use crate::commit::write::WriteTx;
 use crate::object::error::{DeleteError, TransactionError};
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::schema::kind::Kind;
 use crate::store::Store;
 use crate::store::batch::{BatchError, BatchReport};

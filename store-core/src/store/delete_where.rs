@@ -7,7 +7,7 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
 
-use proposer::{AbortReason, Proposer, Version};
+use proposer::{AbortReason, Version};
 
 use crate::commit::portion::{Deleted, Portion};
 use crate::commit::sweep::Sweep;
@@ -18,7 +18,6 @@ use crate::object::error::{DeleteError, TransactionError};
 use crate::object::query::Query;
 use crate::object::query::limited::Limited;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::schema::kind::Kind;
 use crate::store::Store;
 use crate::store::batch::{BatchError, BatchReport};

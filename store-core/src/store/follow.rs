@@ -6,10 +6,9 @@ use std::task::{Context, Poll, ready};
 use std::{fmt, mem};
 
 use futures_core::Stream;
-use proposer::{Epoch, Proposer, Version};
+use proposer::{Epoch, Version};
 
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::store::replay::Reach;
 use crate::view::snapshot::Snapshot;
@@ -80,7 +79,7 @@ impl<S: Schema> Store<S> {
     /// one snapshot, the receiver gets only snapshots. The first of them logs a warning.
     pub fn follow(&self, watch: Watch<S>) -> Follow<S> {
         Follow {
-            store: Box::new(self.clone().retyped().downgrade()),
+            store: Box::new(self.clone().downgrade()),
             // A snapshot replaces such a batch.
             watch: watch.with_merged_batches(),
             epoch: Epoch::ZERO,

@@ -5,7 +5,6 @@ use std::time::Duration;
 use proposer::{AbortReason, LogStats, Proposer, Version};
 
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 
 /// # Monitoring

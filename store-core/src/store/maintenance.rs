@@ -1,12 +1,11 @@
 //! Changes the indexes and frees the memory of a store in use.
 
-use proposer::{Proposer, Version};
+use proposer::Version;
 
 use crate::object::error::CreateError;
 use crate::object::index::Index;
 use crate::object::key::Key;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::schema::kind::Kind;
 use crate::store::Store;
 use crate::wait::sync::lock;

@@ -45,7 +45,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use proposer::process::Process;
-use proposer::{AbortReason, AnyProposer, Proposer};
+use proposer::{AbortReason, AnyProposer};
 
 use crate::commit::store_state::StoreState;
 use crate::schema::Schema;

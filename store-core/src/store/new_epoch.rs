@@ -8,7 +8,6 @@ use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::saved::too_large;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::store::restore_error::RestoreStateError;
 use crate::wait::pending::Committed;

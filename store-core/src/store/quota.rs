@@ -1,10 +1,7 @@
 //! Sets the quota of a store.
 
-use proposer::Proposer;
-
 use crate::commit::quota::Quota;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 
 /// # The quota

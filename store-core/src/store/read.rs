@@ -11,7 +11,6 @@ use crate::commit::pipeline::Role;
 use crate::commit::store_state::StoreState;
 use crate::object::error::NO_STATE;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::view::snapshot::Snapshot;
 use crate::wait::ticket::{Ticket, Verdict, complete_all};

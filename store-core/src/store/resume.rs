@@ -7,7 +7,6 @@ use std::sync::Arc;
 use proposer::{Epoch, HistoryError, Proposer, Version};
 
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::store::replay::{Reach, Replay};
 use crate::view::snapshot::Snapshot;

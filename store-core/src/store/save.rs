@@ -8,7 +8,6 @@ use crate::object::error::NO_STATE;
 use crate::saved::progress::Progress;
 use crate::saved::save;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 
 const ENCRYPTED: &str = "nothing was saved, because the log is encrypted, and `save` writes plain text; call `Store::backup` for an \

@@ -11,7 +11,6 @@ use std::task::Poll;
 use proposer::{AbortReason, Cluster, Proposer, Term};
 
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::wait::wait_for::{Closed, StateArrival};
 
@@ -73,10 +72,7 @@ impl<S: Schema> Store<S> {
 
     /// Returns a future that waits for the first state. It does not keep the store open.
     pub(super) fn state_arrival(&self) -> StateArrival {
-        let store = self
-            .clone()
-            .retyped::<proposer::AnyProposer<_>>()
-            .downgrade();
+        let store = self.downgrade();
         Box::pin(async move {
             loop {
                 let changed = {

@@ -1,10 +1,9 @@
 //! Limits the memory that watchers and streams keep alive.
 
-use proposer::{Proposer, Version};
+use proposer::Version;
 
 use crate::commit::loan::Loan;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 
 /// # The limit for watchers

@@ -11,7 +11,6 @@ use crate::commit::transaction::OpenTransaction;
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::store::Store;
 use crate::wait::pending::{Committed, Pending};
 

@@ -7,6 +7,7 @@ use proposer::{Epoch, LogPosition, Version};
 use crate::engine::Share;
 use crate::schema::Schema;
 use crate::schema::tables::{StateView, Tables};
+use crate::view::pagination::PageError;
 use crate::view::read::Read;
 use crate::view::read::sealed::Sealed;
 use crate::wait::position::Position;

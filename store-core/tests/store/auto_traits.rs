@@ -1,6 +1,7 @@
 //! Public types that must be `Send` and `Sync`.
 
 use crate::support::{Job, LocalStore, Runner, job, store};
+use store_core::plumbing::WaitFor;
 use store_core::*;
 
 #[test]

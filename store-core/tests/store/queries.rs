@@ -1,14 +1,10 @@
 //! What queries find, and in which order.
 
-use std::assert_matches;
 use std::ops::Bound::{Excluded, Unbounded};
-use std::sync::Arc;
-use std::time::{Duration, SystemTime};
 
 use crate::support::*;
-use proposer::Loopback;
 use proptest::prelude::*;
-use store_core::{Query, Read, Store, Watch};
+use store_core::{Query, Read, Watch};
 
 fn sample() -> LocalStore {
     let store = store();

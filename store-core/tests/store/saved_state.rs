@@ -201,7 +201,7 @@ fn saving_reports_its_progress() {
     let mut reported = Vec::new();
     store()
         .save_plain_with(Vec::new(), |progress| {
-            reported.push(progress.objects == progress.objects_total)
+            reported.push(progress.objects == progress.objects_total);
         })
         .unwrap();
     assert_eq!(reported, [true], "an empty state is complete at once");

@@ -11,9 +11,9 @@ use std::thread::{self, JoinHandle, Thread};
 use std::time::{Duration, Instant};
 
 use futures_core::Stream as _;
-use proposer::{AbortReason, Epoch, Proposer};
+use proposer::{AbortReason, Epoch};
 use store_core::{
-    BaseOf, Changes, Followed, Kind, Read as _, Schema, Store, TransactionError, Watch, WriteTx,
+    BaseOf, Followed, Kind, Read as _, Schema, Store, TransactionError, Watch, WriteTx,
 };
 use store_objects::wire::{Cluster, Network, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration};

@@ -6,10 +6,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use proposer::Proposer;
-use store_core::{
-    BaseOf, Changes, Query, Read as _, Schema, Store, TransactionError, UpdateError, WriteTx,
-};
+use store_core::{BaseOf, Query, Read as _, Schema, Store, TransactionError, UpdateError, WriteTx};
 use store_objects::wire::{Node, Service, Task};
 use store_objects::{Id, Orchestration, task};
 

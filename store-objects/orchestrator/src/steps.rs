@@ -1,7 +1,6 @@
 //! Writes steps that were planned on an earlier state, so that some may no longer apply.
 
-use proposer::Proposer;
-use store_core::{Changes, EachError, ItemError, Schema, Store, TransactionError, WriteTx};
+use store_core::{EachError, ItemError, Schema, Store, TransactionError, WriteTx};
 
 /// Like [`Store::batch_each`], but skips the steps that `apply` rejects. Returns the steps that are too large for the log.
 pub(crate) fn write_what_applies<'i, S: Schema, I, E>(

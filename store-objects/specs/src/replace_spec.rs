@@ -235,7 +235,7 @@ mod tests {
                 }),
                 ..Service::default()
             };
-            let replaced = |next| {
+            let replaced = |next: Shared<ServiceSpec>| {
                 let mut service = service.clone();
                 set_status(&mut service, &next, false);
                 set_spec(

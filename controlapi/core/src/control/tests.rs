@@ -3,7 +3,7 @@
 //! This test cannot be in `tests/handlers`, because that program has an extension.
 
 use pollster::block_on;
-use proposer::{AnyProposer, Loopback};
+use proposer::Loopback;
 use store_core::Store;
 use store_objects::IdSource;
 use store_objects::wire::ListNodesRequest;
@@ -17,6 +17,6 @@ fn the_schema_of_a_store_is_inferred() {
     assert_eq!(listed.unwrap().nodes, []);
 
     let store = Store::new(Loopback::new()).unwrap();
-    let loops = orchestrator::start::<AnyProposer<_>>(store, IdSource::new()).unwrap();
+    let loops = orchestrator::start(store, IdSource::new()).unwrap();
     assert!(!loops.has_panicked());
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::future::pending;
-use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use clap::{CommandFactory as _, Parser};
 use proposer::{JournalOptions, Key, MemberId, Proposer as _, StartError};
-use proposer_raft::{InProcess, Raft, RaftOptions};
+use proposer_raft::{InProcess, Raft};
 use proposer_testing::in_own_process;
 use store_cli::{InitCommand, OpenStore, ServiceCommand, StoreCommand, StoreSettings};
 use store_core::{Read as _, Store, StoreOptions};

@@ -51,6 +51,9 @@ pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
 }
 
 /// For the derive: does the work of [`measure`] and [`encode`] in one pass.
+///
+/// # Errors
+/// Like [`check`].
 pub fn encode_checked(
     object: &impl Serialize,
     out: &mut Vec<u8>,

@@ -1,9 +1,6 @@
 //! Finding objects.
 
-use std::assert_matches;
-use std::ops::Bound;
-
-use store_core::{PageError, Query, Read as _};
+use store_core::{Query, Read as _};
 
 use crate::reports::row::{
     BY_GROUP, BY_GROUP_AND_NUMBER, BY_GROUP_TAG_COLOUR, BY_NUMBER, Row, create, delete, ids, row,

@@ -31,6 +31,9 @@ pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
 }
 
 /// Like [`encode_checked`](super::encode_checked), for the readable encoding.
+///
+/// # Errors
+/// Like [`check`].
 pub fn encode_checked(
     object: &impl Serialize,
     out: &mut Vec<u8>,

@@ -36,7 +36,7 @@ mod tests {
     fn a_timeout_has_up_to_eight_digits_and_a_unit() {
         let time = |text: &str| {
             let mut headers = HeaderMap::new();
-            headers.insert("grpc-timeout", text.parse().unwrap());
+            headers.insert("grpc-timeout", text.as_bytes().try_into().unwrap());
             time_allowed(&headers).map(|time| time.as_secs_f64())
         };
         let valid = ["99999999H", "2M", "3S", "4m", "5u", "6n"];

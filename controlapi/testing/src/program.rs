@@ -38,11 +38,11 @@ fn build(kind: &str, program: &str) -> PathBuf {
             cargo.env_remove(&name);
         }
     }
-    // The test is TARGET/PROFILE/deps/NAME, wherever the user has put the target directory.
+    // The test is TARGET/PROFILE/build/PACKAGE/HASH/out/NAME, wherever the user has put the target directory.
     let test = env::current_exe().expect("the test has a path");
     cargo
         .arg("--target-dir")
-        .arg(test.ancestors().nth(3).expect("cargo has built the test"));
+        .arg(test.ancestors().nth(6).expect("cargo has built the test"));
     cargo
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .stdout(Stdio::piped());

@@ -82,7 +82,7 @@ struct Client {
 impl Client {
     fn connect(&mut self, feed: &Feed<Note, Tables>, query: Query<Note>) {
         let mut headers = HeaderMap::new();
-        headers.insert("last-event-id", self.last_id.parse().unwrap());
+        headers.insert("last-event-id", self.last_id.as_bytes().try_into().unwrap());
         let response = feed.stream(query, &headers);
         assert_eq!(response.status(), 200);
         let mut events = response.into_body().into_data_stream();

@@ -98,7 +98,7 @@ fn formats() {
             first() => Ok("worker: 'ant', kilos: 7"),
             second::job("dig", ant(), 8) => Err("has format 2, this program reads formats up to 1");
         "a conversion that fails":
-            first::job("dig", ant(), 200) => Err("out of range integral type conversion attempted"),
+            first::job("dig", ant(), 200) => Err("too large to fit"),
             second::job("dig", ant(), 8) => Ok("");
         "from the first format to the third":
             first() => Ok("worker: 'ant', weight: '7 kg'"),
@@ -115,7 +115,7 @@ fn a_conversion_also_gets_former_values() {
     write(dir.path(), &first::job("dig", ant(), 200));
     write(dir.path(), &first::job("dig", ant(), 7));
     let error = open::<second::Program>(dir.path()).unwrap_err().to_string();
-    assert!(error.contains("out of range"), "{error}");
+    assert!(error.contains("too large to fit"), "{error}");
     compact::<first::Program>(dir.path());
     open::<second::Program>(dir.path()).unwrap();
 }

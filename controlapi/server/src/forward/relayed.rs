@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::future::ready;
 use std::iter::successors;
+use std::mem::replace;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -15,12 +16,17 @@ use tonic::body::Body;
 use tonic::codegen::Bytes;
 use tonic::codegen::http::{HeaderMap, Response};
 
+const CANCELLED: &str = "the leader has ended this stream, because its unread messages took the memory of other clients; open it again, and keep reading it";
+
 /// The body of a response from the leader.
 ///
 /// It always ends with a status, also if the connection to the leader breaks. An error would break the client's stream without a reason.
+/// It passes only whole messages on, because a client ignores a status that follows half of one.
 pub(super) struct Relayed {
     /// `None` once the status is sent.
     body: Option<Body>,
+    /// The beginning of the next message.
+    held: Vec<u8>,
     leader: String,
     /// Counts towards the requests of its connection.
     _in_use: Arc<()>,
@@ -40,6 +46,7 @@ impl Relayed {
         response.map(|body| {
             Body::new(Self {
                 body: (!has_status).then_some(body),
+                held: Vec::new(),
                 leader,
                 _in_use: in_use,
             })
@@ -79,18 +86,26 @@ impl http_body::Body for Relayed {
             let (leader, why) = (this.leader.clone(), why.to_owned());
             Status::from(Refusal::LeaderLost { leader, why })
         };
-        let status = match ready!(Pin::new(body).poll_frame(context)) {
-            Some(Ok(frame)) => {
-                if frame.is_trailers() {
-                    this.body = None;
+        let status = loop {
+            match ready!(Pin::new(&mut *body).poll_frame(context)) {
+                Some(Ok(frame)) if let Some(data) = frame.data_ref() => {
+                    this.held.extend_from_slice(data);
+                    let end = end_of_whole_messages(&this.held);
+                    if end > 0 {
+                        let rest = this.held.split_off(end);
+                        let whole = replace(&mut this.held, rest);
+                        return Poll::Ready(Some(Ok(Frame::data(whole.into()))));
+                    }
                 }
-                return Poll::Ready(Some(Ok(frame)));
+                Some(Ok(trailers)) if this.held.is_empty() => {
+                    this.body = None;
+                    return Poll::Ready(Some(Ok(trailers)));
+                }
+                Some(Ok(_)) => break lost("its response ended within a message"),
+                Some(Err(error)) if was_cancelled(&error) => break Status::unavailable(CANCELLED),
+                Some(Err(error)) => break lost(error.message()),
+                None => break lost("its response ended without a status"),
             }
-            Some(Err(error)) if was_cancelled(&error) => Status::unavailable(
-                "the leader has ended this stream, because its unread messages took the memory of other clients; open it again, and keep reading it",
-            ),
-            Some(Err(error)) => lost(error.message()),
-            None => lost("its response ended without a status"),
         };
         this.body = None;
         let mut trailers = HeaderMap::new();
@@ -101,6 +116,17 @@ impl http_body::Body for Relayed {
     fn is_end_stream(&self) -> bool {
         self.body.is_none()
     }
+}
+
+/// Returns the number of bytes in whole messages. In gRPC, each begins with a flag and its length.
+fn end_of_whole_messages(bytes: &[u8]) -> usize {
+    let mut rest = bytes;
+    while let Some((&[_flag, length @ ..], after)) = rest.split_first_chunk::<5>()
+        && let Some(next) = after.get(u32::from_be_bytes(length) as usize..)
+    {
+        rest = next;
+    }
+    bytes.len() - rest.len()
 }
 
 /// Whether the leader has reset a stream in the middle of its response. It does so only to free memory.
@@ -117,18 +143,26 @@ mod tests {
 
     use super::*;
 
+    /// Regression: the status followed half a message, so clients reported `Internal` instead.
     #[tokio::test]
-    async fn a_response_that_breaks_off_ends_with_a_status() {
-        for end in [None, Some(Err(Status::unknown("reset")))] {
-            let frames = [Ok(Frame::data(Bytes::from_static(&[0; 5])))]
-                .into_iter()
-                .chain(end);
-            let body = Body::new(StreamBody::new(tokio_stream::iter(frames)));
-            let relayed =
-                Relayed::response(Response::new(body), "m1:2377".to_owned(), Arc::default());
-            let received = relayed.into_body().collect().await.unwrap();
-            let status = Status::from_header_map(received.trailers().unwrap()).unwrap();
-            assert!(status.message().contains("m1:2377"), "{status}");
+    async fn a_response_that_breaks_off_ends_with_a_status_after_its_whole_messages() {
+        let sent = b"\0\0\0\0\0\0\0\0\0\x03abc\0\0\0\0\x01d";
+        let cases = (0..=sent.len()).flat_map(|cut| [(cut, 1), (cut, 4), (cut, 99)]);
+        for (cut, frame_bytes) in cases {
+            for end in [None, Some(Err(Status::unknown("reset")))] {
+                let frames = sent[..cut].chunks(frame_bytes);
+                let frames = frames
+                    .map(|part| Ok(Frame::data(Bytes::from_static(part))))
+                    .chain(end);
+                let body = Body::new(StreamBody::new(tokio_stream::iter(frames)));
+                let relayed =
+                    Relayed::response(Response::new(body), "m1:2377".to_owned(), Arc::default());
+                let received = relayed.into_body().collect().await.unwrap();
+                let status = Status::from_header_map(received.trailers().unwrap()).unwrap();
+                assert!(status.message().contains("m1:2377"), "{status}");
+                let whole = [19, 13, 5, 0].into_iter().find(|end| *end <= cut).unwrap();
+                assert_eq!(received.to_bytes(), sent[..whole], "cut after {cut} bytes");
+            }
         }
     }
 }

@@ -19,6 +19,7 @@ pub(crate) mod read_back;
 pub(crate) mod row;
 mod shared_list;
 pub(crate) mod tables;
+pub mod targets;
 mod unapplied;
 
 use std::cell::Cell;

@@ -65,8 +65,9 @@ fn create(site: &Site) -> String {
     let (settings, open) = start(site, FIRST).unwrap();
     init(site, &settings, "").unwrap();
     fill(open.store());
+    let cluster = open.raft().unwrap().cluster_id().unwrap();
     open.store().close();
-    open.raft().unwrap().cluster_id().unwrap().to_string()
+    cluster.to_string()
 }
 
 fn id(open: &OpenStore<Tables>) -> u64 {

@@ -124,7 +124,7 @@ pub(super) const BUGS: &[Edit] = &[
     in_code!("halt: the state is rescued first", "state/doubt.rs", "&& findings.lost_version < version" => "&& (!BUG || findings.is_rescued) && findings.lost_version < version"),
     in_code!("halt: a service that has gone on is halted", "state/doubt.rs", "let has_gone_on = " => "let has_gone_on = !BUG && "),
     in_code!("halt: a checkpoint replaces a lost state", "state/following.rs", "!found.is_skipped" => "(BUG || !found.is_skipped)"),
-    in_code!("halt: the leader saves no checkpoint for a late instance", "driver/compact.rs", "None => is_awaited ||" => "None => (!BUG && is_awaited) ||"),
+    in_code!("halt: the leader saves no checkpoint for a late instance", "driver/compact.rs", "let is_awaited = " => "let is_awaited = !BUG && "),
     in_sql!("halt: any state of the epoch counts as rescued", "and version >= $2 and parts" => "and $2 >= 0 and parts"),
     in_sql!("halt: each rescued state stays", "where other.epoch = own.epoch" => "where false"),
     in_code!("copy: an instance writes heartbeats there", "shared.rs", "if !self.look(State::may_send_heartbeat)" => "if !BUG && !self.look(State::may_send_heartbeat)"),

@@ -20,6 +20,9 @@ const NO_MANUAL: [&str; 4] = [
     "xtask/README.md",
 ];
 
+/// Programs whose flags are not ours.
+const OTHER_PROGRAMS: [&str; 5] = ["cargo ", "curl ", "kubectl ", "psql ", "systemctl "];
+
 /// Checks the release whose files are in `released`.
 pub(super) fn check(release: &LastRelease, released: &Path, upgrading: &Upgrading) -> Result<()> {
     let listing = format!("git ls-tree -r --name-only {}", release.commit);
@@ -67,9 +70,11 @@ fn names(page: &str) -> BTreeSet<&str> {
 }
 
 fn names_in(code: &str) -> impl Iterator<Item = &str> {
-    words(code).filter(move |word| {
+    let is_ours = !OTHER_PROGRAMS.iter().any(|it| code.starts_with(it));
+    words(code).filter(move |_| is_ours).filter(move |word| {
         let is_key = code.contains(&format!("\"{word}\":"));
-        word.contains(char::is_alphabetic)
+        word.trim_start_matches("--")
+            .starts_with(char::is_alphabetic)
             && (word.starts_with("--") || word.contains('_') || is_key)
     })
 }
@@ -80,7 +85,7 @@ mod tests {
 
     #[test]
     fn flags_variables_metrics_and_fields_are_found_only_in_code() {
-        let page = "Set `--data-dir=x` or `DATA_DIR`, not --prose.\n\
+        let page = "Set `--data-dir=x` or `DATA_DIR`, not --prose or `kubectl logs --previous`.\n\
             ```sh\njobs status --json -- | grep store_objects\n{\"epoch\": \"text\"}\n```\n\
             ```rust\nlet own_name = 1;\n```\n";
         let expected = ["--data-dir", "--json", "DATA_DIR", "epoch", "store_objects"];

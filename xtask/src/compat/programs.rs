@@ -16,6 +16,9 @@ use crate::command_line::CommandLine;
 use crate::markdown;
 use crate::workspace::{Kind, Metadata, Package, root};
 
+/// The unpublished crate that tests the guides of `store-core`, and the README of its derives.
+const GUIDES: &str = "store-misuse";
+
 /// Checks the programs of a release. Nothing is linked or run. An error passes if it marks an item that has an upgrade step.
 pub(super) fn check(
     released: &Path,
@@ -26,13 +29,17 @@ pub(super) fn check(
     let cargo = CommandLine::parse(
         "cargo check --workspace --all-targets --all-features --keep-going --message-format json",
     )?;
-    for package in packages(released)?.iter().filter(|it| it.publish.is_none()) {
+    let is_used = |package: &&Package| package.publish.is_none() || package.name == GUIDES;
+    for package in packages(released)?.iter().filter(is_used) {
         let dir = workspace.join(format!("released-{}", package.name));
         write_package(
             &dir,
             &(dependencies(package, today)? + &programs(package, today)?),
         )?;
-        write_pages(package, &dir.join("examples"))?;
+        // `GUIDES` has the pages of the macros.
+        if package.targets_of("proc-macro").next().is_none() {
+            write_pages(package, &dir.join("examples"))?;
+        }
     }
     // Empty packages enable the same features of dependencies as today's workspace, so cargo reuses what clippy has built.
     for package in today.members() {
@@ -125,7 +132,10 @@ fn dependencies(package: &Package, today: &Metadata) -> Result<String> {
             Kind::Build => continue,
         };
         let name = &dependency.name;
-        let version = || format!("version = \"{}\"", dependency.req);
+        // Two versions of a library with C code cannot be linked together, so today's counts.
+        let mut todays = today.members().flat_map(|member| &member.dependencies);
+        let same = todays.find(|it| it.name == *name && it.rename == dependency.rename);
+        let version = || format!("version = \"{}\"", same.unwrap_or(dependency).req);
         let source = path_of(name, today).unwrap_or_else(version);
         writeln!(
             text,
@@ -167,21 +177,25 @@ fn programs(package: &Package, today: &Metadata) -> Result<String> {
     Ok(text)
 }
 
-/// Writes each tested block of Rust in the README and the guides of `package` as a program.
+/// Writes each block of Rust in the pages that the documentation of `package` includes, as a program.
 fn write_pages(package: &Package, dir: &Path) -> Result<()> {
-    let home = package.manifest_path.with_file_name("");
-    let guides = fs::read_dir(home.join("guides")).into_iter().flatten();
-    let mut pages = guides
-        .map(|it| Ok(it?.path()))
-        .collect::<Result<Vec<_>>>()?;
-    pages.push(home.join("README.md"));
+    let source = package.manifest_path.with_file_name("src");
+    let mut pages = Vec::new();
+    for file in fs::read_dir(&source)? {
+        let file = file?.path();
+        if file.is_file() {
+            let text = fs::read_to_string(file)?;
+            let included = text.split("doc = include_str!(\"").skip(1);
+            pages.extend(included.filter_map(|it| Some(source.join(it.split_once('"')?.0))));
+        }
+    }
     fs::create_dir_all(dir)?;
-    for page in pages {
+    for (index, page) in pages.iter().enumerate() {
         let name = page.file_stem().unwrap_or_default().display();
-        for (number, code) in markdown::doctests(&fs::read_to_string(&page)?).enumerate() {
+        for (number, code) in markdown::doctests(&fs::read_to_string(page)?).enumerate() {
             // The closure lets a block use `?`, as rustdoc does.
             let program = format!("fn main() {{ let _ = || {{\n{code}}}; }}\n");
-            fs::write(dir.join(format!("{name}_{number}.rs")), program)?;
+            fs::write(dir.join(format!("{name}_{index}_{number}.rs")), program)?;
         }
     }
     Ok(())
@@ -200,7 +214,7 @@ fn write_package(dir: &Path, tables: &str) -> Result<()> {
     // An old time, so that cargo does not take the file for changed.
     fs::File::create(dir.join("src/lib.rs"))?.set_modified(std::time::UNIX_EPOCH)?;
     let manifest = format!(
-        "[package]\nname = \"{name}\"\nedition = \"2024\"\n[lints.rust]\nwarnings = \"allow\"\n{tables}"
+        "[package]\nname = \"{name}\"\nedition = \"2024\"\n[lints.cargo]\nunused_dependencies = \"allow\"\n[lints.rust]\nwarnings = \"allow\"\n{tables}"
     );
     Ok(fs::write(dir.join("Cargo.toml"), manifest)?)
 }

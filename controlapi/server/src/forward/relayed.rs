@@ -88,7 +88,7 @@ impl http_body::Body for Relayed {
         };
         let status = loop {
             match ready!(Pin::new(&mut *body).poll_frame(context)) {
-                Some(Ok(frame)) if let Some(data) = frame.data_ref() => {
+                Some(Ok(ref frame)) if let Some(data) = frame.data_ref() => {
                     this.held.extend_from_slice(data);
                     let end = end_of_whole_messages(&this.held);
                     if end > 0 {

@@ -11,8 +11,8 @@ use crate::command_line::CommandLine;
 use crate::markdown;
 use crate::workspace::{self, Metadata, root};
 
-/// The count with Rust 1.95. Lower it after each saving, together with the figure in `docs/benchmarks.md`.
-const LINES: usize = 109_800;
+/// The count with Rust 1.100. Lower it after each saving, together with the figure in `docs/benchmarks.md`.
+const LINES: usize = 107_200;
 
 /// Prints the count.
 ///

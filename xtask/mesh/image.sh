@@ -48,7 +48,7 @@ add_programs() {
     done
     strip -o root/usr/bin/stated "$stated"
     cp "$kernel/bin/kmod" root/usr/bin/modprobe
-    cp -r "/$libraries/xtables" "root/$libraries/"
+    cp -R "/$libraries/xtables" "root/$libraries/"
     # ldd fails for the static programs, which need no libraries.
     for name in $(ldd root/usr/bin/* "root/$libraries"/xtables/* 2>/dev/null | grep -o '[[:space:]]/[^ ]*' | sort -u); do
         cp -L "$name" "root$name"
@@ -60,7 +60,7 @@ add_programs() {
 add_modules() {
     (
         cd "$kernel"
-        cp -r --parents lib/modules/*/{modules.*,kernel/{net,crypto,lib,fs/overlayfs,drivers/net/{veth.ko,vxlan}}} ../root/usr/
+        cp -R --parents lib/modules/*/{modules.*,kernel/{net,crypto,lib,fs/overlayfs,drivers/net/{veth.ko,vxlan}}} ../root/usr/
     )
     "$kernel/bin/depmod" -b root "${kernel#linux-image-}"
 }

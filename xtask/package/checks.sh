@@ -145,7 +145,7 @@ has "$(<$configuration)" 'drain-seconds = 7'
 step "the manager serves /var/run/docker.sock"
 unset DOCKER_HOST
 systemctl stop stated.socket stated docker.socket docker
-cp -r /usr/share/statehouse/docker-sock/. /etc/systemd/system
+cp -R /usr/share/statehouse/docker-sock/. /etc/systemd/system
 systemctl daemon-reload
 systemctl start stated
 eventually stack_runs

@@ -1,6 +1,7 @@
 //! The quota at its edges. The simulation has transactions in flight, followers and elections.
 
 use std::assert_matches;
+use std::io::{self, Read as _};
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
@@ -113,6 +114,16 @@ fn a_restore_holds_no_more_of_a_backup_than_the_quota_allows() {
 
     schema! { struct Blobs { Blob } }
 
+    /// Counts the references when the restore looks for the end of its input, which follows the last object.
+    struct End(usize);
+
+    impl io::Read for End {
+        fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+            self.0 = Arc::strong_count(&DECODED);
+            Ok(0)
+        }
+    }
+
     let open = || {
         let store = Store::<Blobs>::new(Loopback::new()).unwrap();
         store.set_quota(Some(u64::MAX));
@@ -134,11 +145,14 @@ fn a_restore_holds_no_more_of_a_backup_than_the_quota_allows() {
     small.set_quota(Some(quota));
     let before = Arc::strong_count(&DECODED);
     HELD_MAX.store(before, Relaxed);
-    let refused = small.restore(&*saved);
+    let mut end = End(before);
+    let refused = small.restore(saved.as_slice().chain(&mut end));
     let Err(RestoreStateError::Transaction(TransactionError::Aborted(reason))) = refused else {
         panic!("the restore exceeds the quota");
     };
     assert_eq!(reason, AbortReason::OverQuota { size, quota });
+    let kept = end.0 - before;
+    assert!((1..=10).contains(&kept), "{kept} blobs were kept");
     // Ten of the 200 fit, and each decoding thread holds a few more.
     let held = HELD_MAX.load(Relaxed) - before;
     assert!((1..=50).contains(&held), "{held} blobs were held");

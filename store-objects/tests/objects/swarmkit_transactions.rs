@@ -139,18 +139,18 @@ const BEHAVIOURS: &[(&str, &str, &str)] = &[
     ),
     (
         "the largest payload is accepted, one byte more is not",
-        "proposer/tests/log/journal.rs",
+        "proposer/journal/tests/log/journal.rs",
         "payloads_up_to_the_limit_are_accepted",
     ),
     ("data survives a restart", SUITE, "durability"),
     (
         "the state is saved at intervals, and the log is compacted",
-        "proposer/tests/log/journal.rs",
+        "proposer/journal/tests/log/journal.rs",
         "commits_continue_while_the_state_is_saved",
     ),
     (
         "an abandoned proposal may still be committed",
-        "proposer/tests/log/faulty.rs",
+        "proposer/tests/contract/faulty.rs",
         "a_proposal_with_an_unknown_outcome_may_still_be_applied",
     ),
 ];

@@ -212,7 +212,7 @@ mod tests {
     fn an_import_of_a_higher_layer_is_found() {
         let tree = Tree::default()
             .with(
-                "proposer/src/disk/log.rs",
+                "proposer/journal/src/disk/log.rs",
                 "use crate::journal::Journal;
 ",
             )

@@ -431,7 +431,7 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a pause of the process counts against the disk",
-        file: "proposer/src/running_time.rs",
+        file: "proposer/journal/src/running_time.rs",
         original: ".min(Self::GAP_MAX)",
         replacement: ".min(if BUG { Duration::MAX } else { Self::GAP_MAX })",
     },

@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn a_name_keeps_its_format() {
-        let recorded = include_str!("../../tests/fixtures/backup-name-1").trim_end();
+        let recorded = include_str!("../../../tests/fixtures/backup-name-1").trim_end();
         let time = SystemTime::UNIX_EPOCH + Duration::from_millis(1_798_879_644_005);
         let (epoch, version) = (Epoch::new(1_798), Version::new(12));
         assert_eq!(name(epoch, time, version).unwrap(), recorded);

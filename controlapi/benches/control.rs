@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use control_rpc::control_client::ControlClient;
 use controlapi::server::{self, Limits};
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::service_spec::Mode;

@@ -11,20 +11,20 @@ thread_local! {
 
 /// The thread that is calling the replica, identified by the address of its `THREAD`; 0 if there is none.
 #[derive(Default)]
-pub(crate) struct CallingThread(AtomicUsize);
+pub struct CallingThread(AtomicUsize);
 
 /// Marks a call of the replica until it is dropped.
-pub(crate) struct CallGuard<'a>(&'a CallingThread);
+pub struct CallGuard<'a>(&'a CallingThread);
 
 impl CallingThread {
     /// Marks the start of a call. Calls must not overlap.
-    pub(crate) fn call(&self) -> CallGuard<'_> {
+    pub fn call(&self) -> CallGuard<'_> {
         self.0.store(this_thread(), Ordering::Relaxed);
         CallGuard(self)
     }
 
     /// Whether this thread is inside a call.
-    pub(crate) fn is_this_thread(&self) -> bool {
+    pub fn is_this_thread(&self) -> bool {
         // Relaxed is enough: only this thread stores its own address.
         self.0.load(Ordering::Relaxed) == this_thread()
     }

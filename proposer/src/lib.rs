@@ -1,26 +1,19 @@
 //! [Writing a proposer]: crate#in-the-repository
-//! [Journal]: crate#in-the-repository
-//! [Formats]: crate#in-the-repository
+//! [`proposer-journal`]: crate#in-the-repository
 //! [`AnyProposer`]: AnyProposer
 //! [`Cluster`]: Cluster
 //! [`Epoch`]: Epoch
 //! [`Faulty`]: Faulty
 //! [`Follower`]: Follower
 //! [`Incarnation`]: Incarnation
-//! [`Journal::bootstrap_from`]: Journal::bootstrap_from
-//! [`Journal::set_key`]: Journal::set_key
-//! [`JournalStats::failure`]: JournalStats::failure
-//! [`Journal`]: Journal
 //! [`Loopback`]: Loopback
 //! [`Outcome`]: Outcome
 //! [`Payload`]: Payload
 //! [`ProposalId`]: ProposalId
 //! [`Proposal`]: Proposal
-//! [`Proposer::overdue_flush`]: Proposer::overdue_flush
 //! [`Proposer`]: Proposer
 //! [`Quorum`]: Quorum
 //! [`Replica`]: Replica
-//! [`StartError`]: StartError
 //! [`Term`]: Term
 //! [`Version`]: Version
 //! [`Wrapped`]: Wrapped
@@ -31,8 +24,7 @@
 //!
 //! The reference of this crate lacks these files, which the repository has:
 //!
-//! - `docs/formats.md`
-//! - `docs/journal.md`
+//! - `proposer/journal/README.md`
 //! - `store-core/guides/writing_a_proposer.md`
 
 mod version;
@@ -57,9 +49,6 @@ mod wrapped;
 
 mod replica;
 
-#[doc(hidden)]
-pub mod erased;
-
 mod stamp;
 
 mod advice;
@@ -68,54 +57,18 @@ mod start_error;
 
 mod tail;
 
-#[doc(hidden)]
-pub mod threads;
-
-#[doc(hidden)]
-pub mod pem;
-
-#[doc(hidden)]
-pub mod ahead;
-
 mod calling_thread;
-
-#[cfg(unix)]
-mod running_time;
 
 mod loopback;
 
 mod follower;
 
-// Four layers, from the bottom. Each imports only those before it; `cargo xtask tidy` checks that.
 mod encryption;
 
-#[cfg(unix)]
-mod disk;
-
-#[cfg(unix)]
-mod journal;
-
-#[cfg(unix)]
-mod raft_log;
+mod compaction_limit;
 
 #[doc(hidden)]
-pub mod saved_header;
-
-#[doc(hidden)]
-pub mod backup;
-
-/// The log of a cluster member, for `proposer-raft`.
-#[cfg(unix)]
-#[doc(hidden)]
-pub mod log {
-    pub use crate::raft_log::*;
-}
-
-/// The cipher of all logs, for `proposer-postgres`.
-#[doc(hidden)]
-pub mod cipher {
-    pub use crate::encryption::cipher::{Cipher, Preamble};
-}
+pub mod internal;
 
 mod random;
 
@@ -129,6 +82,7 @@ pub mod testing;
 pub use cluster::{
     Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler, Instances, MemberStats,
 };
+pub use compaction_limit::CompactionLimit;
 pub use encryption::key::Key;
 pub use faulty::{DropOutcome, Fault, Faulty, Plan};
 pub use follower::{FollowError, Follower, Received};
@@ -147,11 +101,3 @@ pub use start_error::{DatabaseProblem, StartError};
 pub use tail::{Evicted, Tail};
 pub use version::{Epoch, Incarnation, Term, Version};
 pub use wrapped::Wrapped;
-
-// On other systems, the compiler's error quotes the line with the condition.
-#[cfg(unix)] // `Journal` needs Unix. On Windows, use `Loopback`, or build in WSL.
-pub use {
-    disk::compaction_limit::CompactionLimit,
-    disk::options::JournalOptions,
-    journal::{Journal, JournalStats},
-};

@@ -103,7 +103,7 @@ pub enum StartError {
         holder: Option<u32>,
     },
     /// A file could not be read or written.
-    #[cfg_attr(unix, error("{path}: {source}{}", crate::disk::file_error::advice_at_start(.source)))]
+    #[cfg_attr(unix, error("{path}: {source}{}", crate::internal::files::file_error::advice_at_start(.source)))]
     #[cfg_attr(not(unix), error("{path}: {source}"))]
     Io {
         /// The file.

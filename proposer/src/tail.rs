@@ -108,17 +108,23 @@ impl<T: Clone> Tail<T> {
         evicted
     }
 
-    pub(crate) fn len(&self) -> usize {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn len(&self) -> usize {
         self.changes.len()
     }
 
     /// Returns the version of the newest transaction.
-    pub(crate) const fn current(&self) -> Version {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn current(&self) -> Version {
         self.current
     }
 
     /// Returns the smallest version after which no transaction is missing.
-    pub(crate) fn oldest(&self) -> Version {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn oldest(&self) -> Version {
         self.changes.front().map_or(self.current, |(change, _)| {
             change
                 .version

@@ -21,9 +21,6 @@ mod replication;
 mod seeds;
 mod wrapper;
 
-#[cfg(all(unix, feature = "testing"))]
-#[doc(hidden)]
-pub use crate::disk::simulated as power_loss;
 pub use blob::Blob;
 pub use conformance::{conformance, durability, duties};
 pub use minimal::Minimal;

@@ -92,8 +92,9 @@ impl Version {
     }
 
     /// Returns the smallest version from this leap on that also [follows](Version::follows) `before`, which is earlier.
-    #[cfg(unix)]
-    pub(crate) fn following(self, before: Self) -> Option<Self> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn following(self, before: Self) -> Option<Self> {
         before.leap_above(Self(self.0.saturating_sub(LEAP_MIN + 1)))
     }
 

@@ -20,6 +20,7 @@ use crate::workspace::Metadata;
 const CRITERION: &[Program<'static>] = &[
     ("watch-queue", "queue"),
     ("proposer", "commit"),
+    ("proposer-journal", "commit"),
     ("proposer-postgres", "commit"),
     ("proposer-raft", "commit"),
     ("store-core", "store"),

@@ -79,7 +79,7 @@ pub async fn panicked(tasks: &mut JoinSet<()>) -> io::Error {
 mod tests {
     use std::sync::Arc;
 
-    use proposer::{Journal, JournalOptions};
+    use proposer_journal::{Journal, JournalOptions};
     use store_core::{CreateError, Read as _};
     use store_objects::wire::{Node, NodeStatus};
 

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use control_authority::Credentials;
-use proposer::log::{Vault, flush_dir};
+use proposer::internal::files::flush_dir;
+use proposer_journal::internal::Vault;
 
 pub const NAME: &str = "manager.pem";
 

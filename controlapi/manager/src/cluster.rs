@@ -236,7 +236,7 @@ impl Cluster {
         timeout(
             CONNECT_TIMEOUT,
             transport::connect(
-                &proposer_raft::Connector::default(),
+                &proposer_raft::internal::Connector::default(),
                 &member.tls.current(),
                 &address,
             ),

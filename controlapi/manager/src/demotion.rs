@@ -19,7 +19,7 @@ use control_rpc::blocking;
 use control_rpc::health_client::HealthClient;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _, stream};
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 use store_core::{Change, Event, Followed, Read as _, Snapshot, Store, Watch};
 use store_objects::pairing::{ENGINE_LABEL, label};
 use store_objects::wire::{HealthCheckRequest, Node};

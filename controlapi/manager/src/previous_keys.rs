@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use proposer::Key;
-use proposer::log::{flush_dir, flush_file, write_file};
+use proposer::internal::files::{flush_dir, flush_file, write_file};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
 use super::network_keys::random_key;
@@ -87,8 +87,8 @@ fn cipher(key: Option<&Key>) -> LessSafeKey {
 
 #[cfg(test)]
 mod tests {
+    use proposer::internal::power_loss::{Run, simulate};
     use proposer::testing::for_each_seed;
-    use proposer::testing::power_loss::{Run, simulate};
 
     use super::*;
 
@@ -107,7 +107,7 @@ mod tests {
                 return assert!(!exist(dir));
             }
             // The start of the log flushes the directory.
-            proposer::log::create_dir(&dir.join("log")).unwrap();
+            proposer::internal::files::create_dir(&dir.join("log")).unwrap();
             // Ten links take two sectors.
             for new in links + 1..=10 {
                 add(dir, (new > 1).then(|| key(new - 1)).as_ref(), &key(new)).unwrap();

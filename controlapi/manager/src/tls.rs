@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 use control_authority::{Credentials, Identity, Issuer, MANAGER};
 use control_core::plumbing::cluster_object;
 use control_core::{NodeRefusal, RoleProblem};
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 use proposer_raft::{Connection, TransportFuture};
 use prost_types::Timestamp;
 use rustls::crypto::CryptoProvider;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use control_authority::{Identity, MANAGER};
 use control_core::{NodeRefusal, RoleProblem};
-use proposer_raft::{Connection, Connector, Transport, TransportFuture};
+use proposer_raft::internal::Connector;
+use proposer_raft::{Connection, Transport, TransportFuture};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;

@@ -39,9 +39,9 @@ fn refuse_unasked_huge_pages() {
 }
 
 fn start(settings: &Settings) -> anyhow::Result<()> {
-    proposer::threads::builder("purge")
+    proposer::internal::threads::builder("purge")
         .spawn(purge)
-        .map_err(proposer::threads::not_started)?;
+        .map_err(proposer::internal::threads::not_started)?;
     Ok(run(settings)?)
 }
 

@@ -13,8 +13,8 @@ use controlapi_manager::join::JoinError;
 use controlapi_manager::tls::TlsError;
 use controlapi_server::remote::RemoteError;
 use controlapi_server::socket::BindError;
-use proposer::log::ADVICE;
 use proposer::{RestoreError, StartError};
+use proposer_journal::internal::ADVICE;
 use store_core::TransactionError;
 
 pub(super) const WRONG_KEY: &str = "the unlock key is wrong; a manager that was down while the key was rotated needs the previous one";

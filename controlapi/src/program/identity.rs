@@ -9,7 +9,7 @@ use control_authority::{Credentials, Issuer};
 use controlapi_manager::certificate_file;
 use controlapi_manager::member_name::member_id;
 use proposer::StartError;
-use proposer::log::{Vault, advise, damaged, failed};
+use proposer_journal::internal::{Vault, advise, damaged, failed};
 use proposer_raft::{MemberStatus, Storage};
 use store_objects::wire::Cluster;
 

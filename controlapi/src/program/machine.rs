@@ -8,7 +8,7 @@ use controlapi_manager::engine::{Engine, Keeper, Rejoin, Swarm};
 use controlapi_manager::pairs::Claim;
 use controlapi_server::gossip;
 use controlapi_server::socket::SocketFile;
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 use store_core::{Read as _, Store};
 use store_objects::wire::Node;
 use store_objects::{Id, Orchestration};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use control_docker::{ChangeError, Init, Reply};
 use controlapi_server::remote::Remote;
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 
 /// The next thing that the process does.
 pub(super) enum Phase {

@@ -261,8 +261,8 @@ fn stop_signal(limit: Duration) -> io::Result<oneshot::Receiver<()>> {
         let _ = timeout(limit, next()).await;
         process::exit(1);
     };
-    proposer::threads::builder("signals")
+    proposer::internal::threads::builder("signals")
         .spawn(move || runtime.block_on(watch))
-        .map_err(proposer::threads::not_started)?;
+        .map_err(proposer::internal::threads::not_started)?;
     Ok(first)
 }

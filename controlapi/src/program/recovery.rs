@@ -16,7 +16,7 @@ use controlapi_manager::tls::Tls;
 use controlapi_manager::transport::{MemberTransport, WAITING_MAX};
 use controlapi_server::remote::accept_members;
 use controlapi_services::dispatcher::let_engines_search;
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 use proposer_raft::{MemberId, Raft, Storage};
 use store_core::{Query, Read as _, Store, WriteTx};
 use store_objects::pairing::is_manager_process;

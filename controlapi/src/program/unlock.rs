@@ -10,8 +10,8 @@ use controlapi_manager::autolock::UNSEEN_KEY_WARNING;
 use controlapi_manager::{certificate_file, demotion, previous_keys};
 use controlapi_server::socket;
 use controlapi_server::storeless::Reason;
-use proposer::log::{Vault, advise, failed};
 use proposer::{Key, StartError};
+use proposer_journal::internal::{Vault, advise, failed};
 use proposer_raft::Storage;
 
 use super::error::{RunError, WRONG_KEY};

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use control_rpc::Freshness;
 use control_rpc::statehouse::{RestoreRequest, WARNINGS_HEADER};
-use proposer::backup::is_sealed;
+use proposer::internal::backup::is_sealed;
 use tokio::time::interval;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Response, Status};

@@ -6,8 +6,9 @@ use std::os::fd::AsFd;
 use std::path::PathBuf;
 
 use control_rpc::statehouse::{SaveRequest, SaveResponse};
-use proposer::backup::{position, save_over_sealed};
-use proposer::{Epoch, Version, saved_header};
+use proposer::internal::backup::{position, save_over_sealed};
+use proposer::internal::saved_header;
+use proposer::{Epoch, Version};
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tonic::{Status, Streaming};

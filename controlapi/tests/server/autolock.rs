@@ -12,7 +12,7 @@ use control_rpc::unlock_key::{self, LOCKED};
 use control_testing::docker::Api;
 use control_testing::managers::{Host, Manager, start_three, tokens};
 use control_testing::{PATIENCE, Stated, command, service, socket_in, until};
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde_json::json;
 use store_core::{Query, Read as _, Store};
 use store_objects::Orchestration;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use control_testing::managers::{Host, Manager, tokens};
 use control_testing::{Stated, command, create_config, socket_in, until};
-use proposer::log::ADVICE;
+use proposer_journal::internal::ADVICE;
 use store_objects::wire::{
     ListClustersRequest, ListConfigsRequest, RemoveConfigRequest, UpdateClusterRequest,
 };

@@ -10,7 +10,8 @@ use std::task::Poll;
 
 use control_rpc::watch_server::Watch;
 use controlapi::{WatchService, shutdown};
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Read as _, Store};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{Node, Version, WatchMessage, WatchRequest};

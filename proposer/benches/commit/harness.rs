@@ -1,6 +1,6 @@
 //! Drives a log with a replica that keeps only its position, so that a benchmark shows the cost of the log alone.
 //!
-//! The benchmarks of `proposer-postgres` and `proposer-raft` include this file, too.
+//! The benchmarks of the durable logs include this file, too.
 
 use std::io::{self, Read, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};

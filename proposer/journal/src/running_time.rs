@@ -7,7 +7,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::sync::lock;
+use proposer::internal::lock;
 
 /// How long the process has been running. It advances only while something calls [`tick`](Self::tick).
 #[derive(Debug)]
@@ -59,9 +59,9 @@ impl RunningTime {
                 clock.tick();
             }
         };
-        crate::threads::builder("running-time")
+        proposer::internal::threads::builder("running-time")
             .spawn(run)
-            .map_err(crate::threads::not_started)?;
+            .map_err(proposer::internal::threads::not_started)?;
         Ok(Ticker { _stop: stop })
     }
 

@@ -4,7 +4,7 @@
 
 use std::io::{self, Read, Write};
 
-use proposer::erased::Replica;
+use proposer::internal::erased::Replica;
 use proposer::{LogPosition, RestoreError};
 use tokio::sync::mpsc;
 

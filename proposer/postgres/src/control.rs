@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use proposer::{DatabaseProblem, threads};
+use proposer::DatabaseProblem;
+use proposer::internal::threads;
 use tokio::runtime::{self, Runtime};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout, timeout_at};

@@ -22,7 +22,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Instant;
 
-use proposer::erased::Replica;
+use proposer::internal::erased::Replica;
 use proposer::{AbortReason, Key};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;

@@ -1,6 +1,6 @@
 //! Committed transactions: the newest from memory, and older ones from the log's table.
 
-use proposer::erased::AnyPayload;
+use proposer::internal::erased::AnyPayload;
 use proposer::{Change, HistoryError, Version};
 
 use crate::connection::statement;

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, OnceLock, mpsc};
 use std::thread;
 use std::time::Instant;
 
-use proposer::erased::{AnyPayload, PayloadType, Proposal, Rejected, Replica};
+use proposer::internal::erased::{AnyPayload, PayloadType, Proposal, Rejected, Replica};
+use proposer::internal::threads::{self, Joinable};
 use proposer::process::Process;
-use proposer::threads::{self, Joinable};
 use proposer::{
     AbortReason, Change, HistoryError, Key, LogStats, ProposalId, RequestError, StartError, Version,
 };

@@ -4,7 +4,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use proposer::erased::{self, PayloadType};
+use proposer::internal::erased::{self, PayloadType};
 use proposer::process::Process;
 use proposer::{
     Change, Cluster, HistoryError, Key, LogStats, Payload, Proposal, ProposalId, Proposer, Quorum,

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use proposer::{CompactionLimit, JournalOptions};
+use proposer::CompactionLimit;
+use proposer::internal::limits::PAYLOAD_BYTES_MAX;
 
 use crate::error::{Error, Result};
 
@@ -54,7 +55,7 @@ impl Default for PostgresOptions {
         Self {
             lease: Duration::from_secs(5),
             timeout: Duration::from_secs(10),
-            payload_bytes_max: JournalOptions::default().payload_bytes_max,
+            payload_bytes_max: PAYLOAD_BYTES_MAX,
             compaction: CompactionLimit::Adaptive,
             name: whoami::hostname().unwrap_or_else(|_| "unnamed".to_owned()),
             is_durable_without_fsync: false,

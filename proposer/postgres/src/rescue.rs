@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use proposer::erased::Replica;
+use proposer::internal::erased::Replica;
 use proposer::{Epoch, LogPosition, Version};
 use tokio_postgres::Row;
 

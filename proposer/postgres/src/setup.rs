@@ -3,8 +3,9 @@
 use std::io::{BufReader, Read};
 use std::sync::Arc;
 
-use proposer::erased::Replica;
-use proposer::{DatabaseProblem, Key, Release, backup};
+use proposer::internal::backup;
+use proposer::internal::erased::Replica;
+use proposer::{DatabaseProblem, Key, Release};
 use tokio::runtime::Runtime;
 
 use crate::checkpoint::{Saved, write_parts};

@@ -7,8 +7,9 @@ use std::cell::Cell;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-use proposer::erased::{AnyPayload, PayloadType};
-use proposer::{AbortReason, JournalOptions, LogPosition, LogStats, Tail, Version};
+use proposer::internal::erased::{AnyPayload, PayloadType};
+use proposer::internal::limits::{MEMORY_BYTES_MAX, MEMORY_ENTRIES_MAX};
+use proposer::{AbortReason, LogPosition, LogStats, Tail, Version};
 use tokio::sync::{Notify, watch};
 
 use self::bulk::Bulk;
@@ -58,8 +59,7 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Returns an empty history with a journal's limits, which the rule for a quota assumes.
 pub(crate) fn tail(position: LogPosition) -> Tail<AnyPayload> {
-    let limits = JournalOptions::default();
-    Tail::new(position, limits.memory_entries_max, limits.memory_bytes_max)
+    Tail::new(position, MEMORY_ENTRIES_MAX, MEMORY_BYTES_MAX)
 }
 
 impl Shared {

@@ -34,7 +34,7 @@ use std::collections::VecDeque;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use proposer::erased::PayloadType;
+use proposer::internal::erased::PayloadType;
 use proposer::{AbortReason, ClusterStats, Confirmation, LogPosition, Peer, RequestError, Term};
 
 pub(crate) use self::action::{Action, Call, Effects};

@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Schema, Store, schema};
 

@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
-use proposer::erased::{self, PayloadType};
-use proposer::log::{EntryId, EntryKind, SharedEntry};
+use proposer::internal::erased::{self, PayloadType};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{Proposer, Replica, StartError, Term};
+use proposer_journal::internal::{EntryId, EntryKind, SharedEntry};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, duplex, split};
 

@@ -86,6 +86,13 @@ mod raft;
 
 pub mod testing;
 
+/// What our other crates need. It may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::storage::stopped::replay_stopped;
+    pub use crate::transport::tcp::Connector;
+}
+
 #[cfg(test)]
 mod cluster_tests;
 
@@ -106,13 +113,9 @@ pub use raft::Raft;
 pub use raft::builder::RaftBuilder;
 pub use shared::bursts::Burst;
 pub use storage::Storage;
-#[doc(hidden)]
-pub use storage::stopped::replay_stopped;
 pub use transport::certificates::Authority;
 pub use transport::identity::Identity;
 pub use transport::in_process::InProcess;
 pub use transport::renewal::IdentityFiles;
-#[doc(hidden)]
-pub use transport::tcp::Connector;
 pub use transport::tls::Tls;
 pub use transport::{Connection, Transport, TransportFuture};

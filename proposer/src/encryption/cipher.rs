@@ -10,7 +10,7 @@ use crate::encryption::aead::{Aead, Nonce, Tag, random};
 use crate::encryption::key::Key;
 
 /// Bytes that sealing adds to a part.
-pub(crate) const SEAL_BYTES: usize = size_of::<Tag>() + size_of::<Nonce>();
+pub const SEAL_BYTES: usize = size_of::<Tag>() + size_of::<Nonce>();
 
 /// The beginning of an encrypted file: its stamp and 32 random bytes. Together they are the salt of its key.
 pub type Preamble = [u8; Stamp::SIZE + 32];
@@ -21,8 +21,7 @@ pub struct Cipher {
     /// The salt, which is stored before the sealed parts.
     pub preamble: Preamble,
     /// The key that this one is derived from.
-    #[cfg(unix)]
-    pub(crate) source: Key,
+    pub source: Key,
     aead: Aead,
     /// Its low 96 bits are the last nonce.
     counter: Option<u128>,
@@ -47,15 +46,13 @@ impl Cipher {
         Ok(Self {
             aead: Aead::derive(key.as_bytes(), &preamble, purpose)?,
             preamble,
-            #[cfg(unix)]
             source: key.clone(),
             counter: None,
         })
     }
 
     /// Makes the next nonce random. Those after it count up, which saves a system call for each.
-    #[cfg(unix)]
-    pub(crate) const fn reseed(&mut self) {
+    pub const fn reseed(&mut self) {
         self.counter = None;
     }
 

@@ -93,7 +93,7 @@ impl<'scope, 'env, T: Send + 'scope> Ahead<'scope, 'env, T> {
             .get_or_insert_with(|| processors().min(THREADS_MAX))
             > 1
         {
-            let (job, builder) = (Arc::clone(&job), crate::threads::builder("load"));
+            let (job, builder) = (Arc::clone(&job), crate::internal::threads::builder("load"));
             let run = move || {
                 grow_heap();
                 job()

@@ -7,15 +7,16 @@ use std::fs::File;
 use std::io::{self, Cursor, Read, Write};
 use std::path::Path;
 
+use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
+use crate::encryption::key::Key;
 #[cfg(unix)]
-pub use crate::disk::{
+pub use crate::internal::files::{
     backup_files::{save_as, save_in, save_over_sealed},
     backup_rotation::{BEGIN_BYTES, PositionOf, is_sealed},
     durable::{create_file, replace_file},
 };
-use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
-use crate::encryption::key::Key;
-use crate::{Epoch, FirstState, RestoreError, Stamp, StartError, Version, erased, saved_header};
+use crate::internal::{erased, saved_header};
+use crate::{Epoch, FirstState, RestoreError, Stamp, StartError, Version};
 
 const STAMP: Stamp = Stamp::new(*b"STATEBAK", 1);
 const PURPOSE: &str = "backup";

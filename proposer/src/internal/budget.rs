@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::compaction_limit::CompactionLimit;
+use crate::compaction_limit::CompactionLimit;
 
 /// The least adaptive limit in bytes: a segment of `SwarmKit`'s log.
 const ADAPTIVE_BYTES: u64 = 64_000_000;

@@ -4,11 +4,10 @@ use std::assert_matches;
 use std::sync::{Arc, mpsc};
 use std::thread;
 
-use crate::common::{Hooked, PATIENCE};
+use crate::hooked::{Hooked, PATIENCE, Stop, at_the_second, stopped_in_a_call};
 use proposer::testing::{Blob, End, Recorder, conformance};
 use proposer::{
-    AbortReason, DropOutcome, Fault, Faulty, Journal, JournalOptions, Loopback, Peer, Plan,
-    Proposer, Replica, Version,
+    AbortReason, DropOutcome, Fault, Faulty, Loopback, Peer, Plan, Proposer, Replica, Version,
 };
 
 fn start(plan: Plan) -> (Faulty<Loopback<Blob>, Blob>, Arc<Recorder>) {
@@ -41,18 +40,6 @@ fn it_conforms_with_any_plan() {
         println!("seed {seed}");
         conformance(|| Faulty::new(Loopback::new(), Plan::random(seed)));
     }
-}
-
-#[test]
-fn it_conforms_with_a_journal_inside() {
-    let dir = tempfile::tempdir().unwrap();
-    let count = std::cell::Cell::new(0);
-    conformance(|| {
-        count.set(count.get() + 1);
-        let dir = dir.path().join(count.get().to_string());
-        let journal = Journal::open_or_create(dir, JournalOptions::default()).unwrap();
-        Faulty::new(journal, Plan::random(count.get()))
-    });
 }
 
 #[test]
@@ -216,49 +203,6 @@ fn commands_and_proposals_may_come_from_several_threads() {
     recorder.assert_kept();
 }
 
-/// A function that stops the replica's proposer.
-type Stop = Arc<dyn Fn() + Send + Sync>;
-
-/// Runs `play` with a proposer that is stopped from inside a call of its replica, on another thread, because it may deadlock.
-/// Then checks that all proposals have ended, and that the replica was dropped.
-fn stopped_in_a_call<P: Proposer<Blob>>(
-    faulty: Faulty<P, Blob>,
-    hook: fn(&mut Hooked, Stop),
-    play: fn(&Faulty<P, Blob>, &Recorder),
-) {
-    let (tell, told) = mpsc::channel();
-    thread::spawn(move || {
-        let (faulty, recorder) = (Arc::new(faulty), Arc::new(Recorder::new()));
-        let mut replica = Hooked::new(&recorder);
-        let way = Arc::downgrade(&faulty);
-        hook(
-            &mut replica,
-            Arc::new(move || way.upgrade().unwrap().stop()),
-        );
-        faulty.start(Arc::new(replica)).unwrap();
-        play(&faulty, &recorder);
-        let late = recorder.submit(&*faulty, Blob::new(9, 10));
-        assert_eq!(late, Err(AbortReason::Stopped));
-        assert_eq!(recorder.in_flight(), 0);
-        assert_eq!(Arc::strong_count(&recorder), 1, "the replica is dropped");
-        recorder.assert_kept();
-        tell.send(()).unwrap();
-    });
-    let ends = told.recv_timeout(PATIENCE);
-    assert!(ends.is_ok(), "deadlock or panic: {ends:?}");
-}
-
-/// Stops the proposer while the second transaction is being applied.
-fn at_the_second(replica: &mut Hooked, stop: Stop) {
-    replica.on_apply = Box::new(move |id| {
-        if id.version == Version::new(2) {
-            stop();
-            stop();
-        }
-        None
-    });
-}
-
 /// Stopping the proposer from inside a call of the replica, on the submitting thread, caused a deadlock.
 #[test]
 fn a_replica_may_stop_it_while_it_applies() {
@@ -275,19 +219,4 @@ fn a_replica_may_stop_it_while_it_applies() {
     });
     let on_lead = |replica: &mut Hooked, stop: Stop| replica.on_lead = Box::new(move || stop());
     stopped_in_a_call(faulty(), on_lead, |_, _| ());
-}
-
-/// The replica was dropped too early. Later transactions had no replica, so the journal failed.
-#[test]
-fn a_replica_may_stop_it_on_a_thread_of_the_inner_proposer() {
-    let dir = tempfile::tempdir().unwrap();
-    let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
-    let faulty = Faulty::new(journal, Plan::none());
-    stopped_in_a_call(faulty, at_the_second, |faulty, recorder| {
-        let last = (0..4).map_while(|seed| recorder.submit(faulty, Blob::new(seed, 10)).ok());
-        let last = last.last().unwrap();
-        assert_eq!(recorder.wait(last), End::Applied);
-        // It stops with the next command.
-        faulty.release();
-    });
 }

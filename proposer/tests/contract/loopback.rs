@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, mpsc};
 use std::thread;
 
-use crate::common::{Hooked, PATIENCE};
+use crate::hooked::{Hooked, PATIENCE};
 use proposer::testing::{Blob, Recorder};
 use proposer::{AbortReason, Epoch, Loopback, Proposal, Proposer, Term, Version};
 

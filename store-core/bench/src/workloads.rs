@@ -16,7 +16,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail};
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use rusqlite::Connection;
 use store_core::{Schema, Store};
 

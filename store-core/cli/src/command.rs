@@ -4,7 +4,8 @@ use std::io::{self, IsTerminal as _, Write};
 use std::path::PathBuf;
 
 use clap::Parser;
-use proposer::{JournalOptions, Key, Version};
+use proposer::{Key, Version};
+use proposer_journal::JournalOptions;
 use store_core::Schema;
 
 use crate::fields::ON_LOAD;

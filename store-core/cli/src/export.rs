@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::slice;
 
-use proposer::backup::create_file;
+use proposer::internal::backup::create_file;
 use store_core::Schema;
 use store_core::internal::offline;
 

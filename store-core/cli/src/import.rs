@@ -12,8 +12,9 @@ use std::collections::HashMap;
 use std::io::{BufReader, Write};
 use std::path::Path;
 
-use proposer::log::{flush_dir, flush_file};
-use proposer::{Key, backup};
+use proposer::Key;
+use proposer::internal::backup;
+use proposer::internal::files::{flush_dir, flush_file};
 use store_core::internal::offline;
 use store_core::{Schema, Snapshot};
 use tempfile::NamedTempFile;

@@ -114,7 +114,7 @@ pub(crate) fn finish(source: &Path, result: Result) -> ! {
 
 fn discard(rest: impl Read + Send + 'static) {
     let (progress, has_read) = mpsc::channel();
-    _ = proposer::threads::builder("input").spawn(move || {
+    _ = proposer::internal::threads::builder("input").spawn(move || {
         let (mut rest, mut buffer) = (rest.take(REST_BYTES_MAX), vec![0; 1 << 16]);
         while matches!(rest.read(&mut buffer), Ok(1..)) && progress.send(()).is_ok() {}
     });

@@ -19,7 +19,8 @@ pub(crate) mod values;
 mod variable_prefix;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches, Id};
-use proposer::{JournalOptions, Key, Proposer, StartError};
+use proposer::{Key, Proposer, StartError};
+use proposer_journal::JournalOptions;
 use store_core::internal::offline::open_inspected;
 use store_core::{Changes, Schema, Store, StoreOptions};
 

@@ -3,9 +3,10 @@
 use std::io::BufReader;
 use std::path::Path;
 
-use proposer::erased::Replica;
-use proposer::log::StoppedDir;
-use proposer::{Key, RestoreError, StartError, Version, backup};
+use proposer::internal::backup;
+use proposer::internal::erased::Replica;
+use proposer::{Key, RestoreError, StartError, Version};
+use proposer_journal::internal::StoppedDir;
 use store_core::internal::offline::{DroppedFields, Inspection, load_inspected};
 use store_core::{Schema, Snapshot};
 
@@ -62,7 +63,7 @@ impl<'a> Files<'a> {
                 };
                 #[cfg(feature = "raft")]
                 if let Some((oldest, left_out)) =
-                    proposer_raft::replay_stopped(dir, replica, decode, at)?
+                    proposer_raft::internal::replay_stopped(dir, replica, decode, at)?
                 {
                     return Ok(Origin::new("member", oldest, Some(left_out)));
                 }

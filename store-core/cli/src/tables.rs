@@ -2,7 +2,7 @@
 
 use std::{iter, thread};
 
-use proposer::ahead::Ahead;
+use proposer::internal::ahead::Ahead;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use store_core::__private::TypeVisitor;

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, Chain, Cursor, Read as _};
 
-use proposer::backup;
+use proposer::internal::backup;
 
 use crate::Result;
 use crate::format::VALUE_BYTES_MAX;

@@ -31,7 +31,7 @@ impl CommandThread {
             builder
                 .worker_threads(1)
                 .thread_name("commands")
-                .thread_stack_size(proposer::threads::stack_bytes())
+                .thread_stack_size(proposer::internal::threads::stack_bytes())
                 .enable_all();
             builder.build().expect("commands need a thread")
         });

@@ -177,5 +177,5 @@ impl<S: Schema> Drop for AfterStep<'_, S> {
 
 /// Drops a value on a new thread, or on this one if none can start. The code for threads is large, so this function has no type parameter.
 fn free_aside(value: Box<dyn Send>) {
-    catch(|| drop(proposer::threads::builder("free").spawn(|| drop(value))));
+    catch(|| drop(proposer::internal::threads::builder("free").spawn(|| drop(value))));
 }

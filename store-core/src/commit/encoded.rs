@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::{iter, thread};
 
 use proposer::Proposal;
-use proposer::ahead::Ahead;
+use proposer::internal::ahead::Ahead;
 
 use crate::commit::history::objects_to_drop;
 use crate::engine::read_ahead::{self, Stage};

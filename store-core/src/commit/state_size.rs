@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{iter, thread};
 
-use proposer::ahead::Ahead;
+use proposer::internal::ahead::Ahead;
 
 use crate::engine::Share;
 use crate::schema::Schema;

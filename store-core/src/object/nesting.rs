@@ -18,7 +18,7 @@ const READ_DEPTH_MAX: usize = 16 * DEPTH_MAX;
 const SHALLOW: usize = 64;
 /// Stack for each level, in bytes: enough for a struct with a hundred fields in a debug build. Unused stack takes no memory.
 const STACK_PER_LEVEL: usize = 64 << 10;
-const _: () = assert!(DEPTH_MAX * STACK_PER_LEVEL <= proposer::threads::STACK_BYTES_MIN);
+const _: () = assert!(DEPTH_MAX * STACK_PER_LEVEL <= proposer::internal::threads::STACK_BYTES_MIN);
 
 /// The byte before a value in the readable encoding.
 pub(super) const READABLE: u8 = 0xc1;
@@ -134,7 +134,7 @@ fn openings(bytes: &[u8]) -> usize {
 
 fn on_large_stack(depth: usize, decode: &mut (dyn FnMut() + Send)) {
     thread::scope(|scope| {
-        let builder = proposer::threads::builder("deep-decode");
+        let builder = proposer::internal::threads::builder("deep-decode");
         let builder = builder.stack_size(depth.max(DEPTH_MAX) * STACK_PER_LEVEL);
         let thread = builder.spawn_scoped(scope, || {
             DEPTH_ALLOWED.set(depth.min(READ_DEPTH_MAX));

@@ -4,7 +4,8 @@ use std::fmt;
 use std::io::Read;
 use std::sync::Arc;
 
-use proposer::{Epoch, Key, RestoreError, Version, backup};
+use proposer::internal::backup;
+use proposer::{Epoch, Key, RestoreError, Version};
 
 use crate::saved::digest::Digest;
 use crate::saved::load;

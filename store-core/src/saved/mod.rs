@@ -19,8 +19,9 @@ use std::any::Any;
 use std::io::{self, BufRead as _, Read, Write};
 use std::{iter, thread};
 
-use proposer::ahead::Ahead;
-use proposer::{DecodeError, LogPosition, RestoreError, Version, saved_header};
+use proposer::internal::ahead::Ahead;
+use proposer::internal::saved_header;
+use proposer::{DecodeError, LogPosition, RestoreError, Version};
 
 use crate::object::error::RuleError;
 use crate::saved::loaded::{BadRecord, Keep, Loaded, decode_frame};

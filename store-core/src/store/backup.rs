@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::{fmt, thread};
 
-use proposer::{Key, Proposer, backup};
+use proposer::internal::backup;
+use proposer::{Key, Proposer};
 
 use crate::object::error::NO_STATE;
 use crate::saved::check::BackupReport;
@@ -170,9 +171,9 @@ impl<S: Schema> Backup<S> {
             write(&state, &keys)
         };
         let of_thread = Arc::clone(&outcome);
-        let thread = proposer::threads::builder("backup");
+        let thread = proposer::internal::threads::builder("backup");
         let spawned = thread.spawn(move || of_thread.set(catch_unwind(AssertUnwindSafe(work))));
-        if let Err(error) = spawned.map_err(proposer::threads::not_started) {
+        if let Err(error) = spawned.map_err(proposer::internal::threads::not_started) {
             outcome.set(Ok(Err(BackupError::Io(error))));
         }
         PendingBackup(outcome)

@@ -133,11 +133,15 @@ pub mod store {
 
 #[doc(no_inline)]
 pub use prelude::*;
+
+/// The logs in memory and on disk, and the trait for a log of your own: the crates `proposer` and `proposer-journal`.
+pub mod proposer {
+    pub use ::proposer::*;
+    #[cfg(unix)]
+    pub use proposer_journal::{Journal, JournalOptions, JournalStats};
+}
+
 // Rustdoc appends each crate's page, which begins with definitions of links. They need an empty line before them.
-/// The logs in memory and on disk, and the trait for a log of your own.
-///
-#[doc(inline)]
-pub use proposer;
 /// The log in PostgreSQL. Needs the feature `postgres`.
 ///
 #[cfg(feature = "postgres")]

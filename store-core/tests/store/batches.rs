@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use crate::support::manual::Manual;
 use crate::support::*;
-use proposer::{AbortReason, Journal, JournalOptions, Loopback};
+use proposer::{AbortReason, Loopback};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::ItemError::{Rejected, TooLarge};
 use store_core::{
     BatchReport, CreateError, EachError, Object, Operation, Query, Read, Store, StoreOptions,

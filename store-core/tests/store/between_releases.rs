@@ -5,7 +5,8 @@ use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Checked, Followed, Index, Key, Kind, Meta, Object, PageError, Query, Read, RuleError, Rules,

@@ -519,7 +519,7 @@ fn a_unique_index_needs_unique_keys_only_at_the_end() {
 /// This is why the guide does not offer that conversion.
 #[test]
 fn a_conversion_cannot_widen_a_key_by_a_field_that_has_changed() {
-    use proposer::{Journal, JournalOptions};
+    use proposer_journal::{Journal, JournalOptions};
     use serde::{Deserialize, Serialize};
     use store_core::{Meta, Object, Store, schema};
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::thread;
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Applied, Journal, JournalOptions, Loopback, Payload as _, Proposal};
+use proposer::{Applied, Loopback, Payload as _, Proposal};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::{
     Changes, Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Table, WriteError,

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Waker};
 
-use proposer::{AbortReason, Journal, JournalOptions, Loopback};
+use proposer::{AbortReason, Loopback};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{
     Change, DeleteError, Deleted, Event, Query, Read, Store, StoreOptions, TransactionError, Watch,
     WriteError,

@@ -117,8 +117,9 @@ fn the_previous_release_reads_what_an_upgraded_extension_has_only_converted() {
     assert!(previous.view().get::<Rack>(&7).is_some());
 }
 
-fn journal<S: Schema>(dir: &std::path::Path) -> proposer::Journal<Changes<S>> {
-    proposer::Journal::open_or_create(dir, proposer::JournalOptions::default()).unwrap()
+fn journal<S: Schema>(dir: &std::path::Path) -> proposer_journal::Journal<Changes<S>> {
+    proposer_journal::Journal::open_or_create(dir, proposer_journal::JournalOptions::default())
+        .unwrap()
 }
 
 #[test]

@@ -6,10 +6,8 @@ use std::sync::Arc;
 use std::task::{Context, Wake};
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{
-    Change, FollowError, Follower, Journal, JournalOptions, Loopback, Proposer as _, Received,
-    RestoreError,
-};
+use proposer::{Change, FollowError, Follower, Loopback, Proposer as _, Received, RestoreError};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Changes, HistoryError, Read as _, Store, Version, Watch};
 
 use crate::support::*;

@@ -216,7 +216,7 @@ fn tasks_that_run_inside_wake_do_not_nest() {
             .poll(&mut Context::from_waker(&waker));
         assert!(polled.is_pending());
     }
-    let small = proposer::threads::builder("small").stack_size(128 << 10);
+    let small = proposer::internal::threads::builder("small").stack_size(128 << 10);
     small.spawn(move || log.commit(1)).unwrap().join().unwrap();
     assert_eq!(*ready.lock().unwrap(), TASKS);
 }

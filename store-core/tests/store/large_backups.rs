@@ -5,9 +5,10 @@ use std::fs;
 use std::sync::Arc;
 
 use proposer::{
-    AbortReason, Applied, Change, Follower, HistoryError, Journal, JournalOptions, Key, Loopback,
-    Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Version,
+    AbortReason, Applied, Change, Follower, HistoryError, Key, Loopback, Payload as _, Proposal,
+    ProposalId, Proposer, Rejected, Replica, StartError, Version,
 };
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{Changes, Event, Kind, Meta, Object, Read as _, Store, Watch, schema};
 
@@ -177,7 +178,9 @@ fn a_damaged_saved_state_gets_advice() {
         Store::<Runner>::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap())
             .unwrap_err();
     assert!(
-        error.to_string().ends_with(proposer::log::SALVAGE_ADVICE),
+        error
+            .to_string()
+            .ends_with(proposer::internal::SALVAGE_ADVICE),
         "{error}"
     );
 }

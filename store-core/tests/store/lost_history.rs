@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proposer::{HistoryError, Journal, JournalOptions, Loopback};
+use proposer::{HistoryError, Loopback};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Changes, Read as _, Store, StoreOptions, Version, Watch};
 
 use crate::support::*;

@@ -9,9 +9,10 @@ use std::time::{Duration, SystemTime};
 
 use proposer::testing::{Minimal, Random, duties, for_each_seed};
 use proposer::{
-    AbortReason, Change, Confirmation, DropOutcome, Faulty, HistoryError, Journal, JournalOptions,
-    Payload, Plan, Proposal, Proposer, Quorum, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Change, Confirmation, DropOutcome, Faulty, HistoryError, Payload, Plan, Proposal,
+    Proposer, Quorum, Rejected, Replica, StartError, Term, Version,
 };
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{
     BackupError, Changes, Query, Read as _, Store, StoreOptions, TransactionError, Watch,
     check_backup,

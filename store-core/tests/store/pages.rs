@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use proptest::prelude::*;
 use store_core::{KeyPage, PageError, Query, Read, Snapshot, Store, WriteError};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{Index, Meta, Object, Store, schema};
 

@@ -181,7 +181,7 @@ fn a_query_as_deep_as_it_may_be_is_read_on_a_quarter_of_a_stack() {
             assert_eq!(view.count(query), 3);
         }
     };
-    let thread = proposer::threads::builder("small").stack_size(512 << 10);
+    let thread = proposer::internal::threads::builder("small").stack_size(512 << 10);
     thread.spawn(play).unwrap().join().unwrap();
 }
 

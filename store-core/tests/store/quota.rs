@@ -6,7 +6,8 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
 
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
     AbortReason, Meta, Object, Read as _, RestoreStateError, Store, TransactionError, schema,

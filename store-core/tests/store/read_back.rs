@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::{Journal, JournalOptions, Loopback, StartError};
+use proposer::{Loopback, StartError};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Changes, CreateError, DecodeError, Event, Meta, Object, Read as _, RuleError, Schema, Store,
@@ -176,7 +177,7 @@ fn a_new_format_opens_a_directory_with_an_unreadable_object() {
 fn deep_objects_are_read_on_a_small_stack() {
     let deep = |depth| awkward::Job::new("deep", vec![Value::nested(depth)]);
     let dir = written_before(&[deep(1_100)], false);
-    let small = proposer::threads::builder("small").stack_size(1 << 20);
+    let small = proposer::internal::threads::builder("small").stack_size(1 << 20);
     let (store, _log) = std::thread::scope(|scope| {
         let opened = small.spawn_scoped(scope, || open::<awkward::Tables>(dir.path()));
         opened.unwrap().join().unwrap().unwrap()

@@ -261,8 +261,11 @@ fn a_journal_opens_again_after_a_restore_that_swaps_names() {
     source.save(&mut bytes).unwrap();
     let dir = std::env::temp_dir().join(format!("store-core-review-{}", std::process::id()));
     let open = || {
-        let journal =
-            proposer::Journal::open_or_create(&dir, proposer::JournalOptions::default()).unwrap();
+        let journal = proposer_journal::Journal::open_or_create(
+            &dir,
+            proposer_journal::JournalOptions::default(),
+        )
+        .unwrap();
         Store::<Runner>::with_options(journal, options())
     };
     let store = open().unwrap();

@@ -325,8 +325,11 @@ fn a_panicking_watcher_does_not_stop_the_log() {
     }
     commit_twice(&store());
     let dir = tempfile::tempdir().unwrap();
-    let journal =
-        proposer::Journal::open_or_create(dir.path(), proposer::JournalOptions::default()).unwrap();
+    let journal = proposer_journal::Journal::open_or_create(
+        dir.path(),
+        proposer_journal::JournalOptions::default(),
+    )
+    .unwrap();
     commit_twice(&Store::with_options(journal, options()).unwrap());
 }
 

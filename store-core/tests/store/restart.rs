@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::support::*;
-use proposer::{HistoryError, Journal, JournalOptions};
+use proposer::HistoryError;
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{
     Changes, Event, NoBatch, Position, Read as _, Store, Subscription, Version, Watch,
 };

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::{iter, thread};
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{
-    Applied, Journal, JournalOptions, Payload as _, Proposal, Proposer as _, Replica, Version,
-};
+use proposer::{Applied, Payload as _, Proposal, Proposer as _, Replica, Version};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Changes, Event, Position, Query, Read as _, Store, Watch, WriteError, WriteTx};
 
 use crate::support::manual::Manual;

@@ -7,7 +7,8 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::{Job, Runner, Worker, create, job, worker};
-use proposer::{Journal, JournalOptions, Loopback, Payload as _, StartError};
+use proposer::{Loopback, Payload as _, StartError};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::plumbing::Indexes;
 use store_core::{Changes, DecodeError, Index, Meta, Object, Read as _, Schema, Store, schema};
 

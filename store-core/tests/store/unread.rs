@@ -5,7 +5,8 @@ use std::fs;
 use std::sync::{Arc, Weak};
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Applied, Journal, JournalOptions, Loopback, LoopbackOptions};
+use proposer::{Applied, Loopback, LoopbackOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Follow, Followed, Meta, NoBatch, Object, Query, Read as _, Store, StoreOptions, Subscription,

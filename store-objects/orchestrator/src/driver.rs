@@ -129,9 +129,9 @@ where
         while run(&store, &watch, &ids, &reports, &stop, &failed) {}
         ended.store(true, Ordering::Release);
     };
-    let thread = proposer::threads::builder("orchestrator")
+    let thread = proposer::internal::threads::builder("orchestrator")
         .spawn(run)
-        .map_err(proposer::threads::not_started)?;
+        .map_err(proposer::internal::threads::not_started)?;
     Ok(Handle {
         is_stopped,
         has_ended,

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use crate::support::*;
-use proposer::{Journal, JournalOptions, Loopback, Stamp};
+use proposer::{Loopback, Stamp};
+use proposer_journal::{Journal, JournalOptions};
 use proptest::prelude::*;
 use store_core::{Query, Read, Snapshot, Store, WriteTx};
 use store_objects::{Annotated, Id, KINDS, Orchestration, StoreObject, for_kinds, task, wire};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Read as _, Store};
 use store_objects::wire::{Config, Secret, Service};
 use store_objects::{Annotated as _, Id, Orchestration};

@@ -4,7 +4,7 @@
 use std::assert_matches;
 
 use crate::support::*;
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use prost::Message;
 use store_core::{Change, Event, Query, Read, Store, Watch};
 use store_objects::wire::{Extension, Resource};

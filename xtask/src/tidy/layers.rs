@@ -13,11 +13,12 @@ use super::{Finding, Tree};
 const LAYERS: &[(&str, &[&str])] = &[
     ("proposer-testing", &[]),
     ("proposer", &[]),
+    ("proposer-journal", &["proposer"]),
     ("watch-queue", &[]),
     ("store-derive", &[]),
     ("store-core", &["proposer", "watch-queue", "store-derive"]),
     ("proposer-postgres", &["proposer"]),
-    ("proposer-raft", &["proposer"]),
+    ("proposer-raft", &["proposer", "proposer-journal"]),
     ("store-service", &["proposer", "store-core"]),
     ("store-client", &["store-core", "store-service"]),
     (
@@ -28,6 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "store-cli",
         &[
             "proposer",
+            "proposer-journal",
             "proposer-postgres",
             "proposer-raft",
             "store-core",
@@ -39,6 +41,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "store-cli",
             "store-client",
             "proposer",
+            "proposer-journal",
             "proposer-postgres",
             "proposer-raft",
             "store-derive",
@@ -92,6 +95,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "controlapi-manager",
         &[
             "proposer",
+            "proposer-journal",
             "proposer-raft",
             "store-core",
             "store-objects",
@@ -141,6 +145,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "controlapi-services",
             "controlapi-server",
             "proposer",
+            "proposer-journal",
             "proposer-raft",
             "store-service",
             "store-inspect",
@@ -172,7 +177,10 @@ const LAYERS: &[(&str, &[&str])] = &[
 /// Members that a member may also use in its tests.
 const IN_TESTS: &[(&str, &[&str])] = &[
     ("proposer", &["proposer-testing"]),
-    ("store-core", &["proposer-testing"]),
+    ("proposer-journal", &["proposer-testing"]),
+    ("store-core", &["proposer-journal", "proposer-testing"]),
+    ("store-objects", &["proposer-journal"]),
+    ("orchestrator", &["proposer-journal"]),
     (
         "proposer-raft",
         &[
@@ -184,12 +192,18 @@ const IN_TESTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("proposer-postgres", &["proposer-testing", "statehouse"]),
-    ("store-service", &["statehouse"]),
+    ("store-service", &["proposer-journal", "statehouse"]),
     (
         "store-misuse",
-        &["proposer", "statehouse", "store-core", "store-objects"],
+        &[
+            "proposer",
+            "proposer-journal",
+            "statehouse",
+            "store-core",
+            "store-objects",
+        ],
     ),
-    ("control-core", &["orchestrator"]),
+    ("control-core", &["orchestrator", "proposer-journal"]),
     ("control-import", &["proposer"]),
     ("store-cli", &["proposer-testing"]),
     (
@@ -198,7 +212,15 @@ const IN_TESTS: &[(&str, &[&str])] = &[
     ),
     ("statehouse", &["proposer-testing"]),
     ("controlapi", &["control-testing", "store-cli"]),
-    ("statectl", &["store-core", "controlapi", "control-testing"]),
+    (
+        "statectl",
+        &[
+            "proposer-journal",
+            "store-core",
+            "controlapi",
+            "control-testing",
+        ],
+    ),
 ];
 
 /// The feature that would bring the engine into the client.

@@ -33,7 +33,7 @@ const ONE_CONCEPT: &[(&str, &[&str])] = &[
 
 /// Directories whose modules form layers, with those layers from the top down.
 const LAYERS: &[(&str, &str)] = &[
-    ("proposer/src", "raft_log > journal > disk > encryption"),
+    ("proposer/journal/src", "raft_log > journal > disk"),
     (
         "proposer/postgres/src",
         "database > log > instance > driver > control > setup > history > checkpoint > shared > state > mailbox > tables > connection",

@@ -29,7 +29,7 @@ fn main() -> ExitCode {
 
 #[cfg(unix)]
 fn run(dir: &Path, file: &Path) -> Result {
-    use proposer::{Journal, JournalOptions};
+    use proposer_journal::{Journal, JournalOptions};
 
     // The file comes first, so that a wrong one changes nothing.
     let spec = service::read(file).map_err(|error| format!("{}: {error}", file.display()))?;

@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use proposer::log::{create_dir, flush_dir, write_file};
-use proposer::testing::power_loss::Run;
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer::internal::files::{create_dir, flush_dir, write_file};
+use proposer::internal::power_loss::Run;
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Read as _, Store};
 use store_objects::wire::Cluster;
 use store_objects::{IdSource, Orchestration};

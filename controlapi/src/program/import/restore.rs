@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use control_core::plumbing::cluster_object;
 use controlapi_manager::autolock::Setting;
-use proposer::{Journal, JournalOptions, JournalStats, Key};
+use proposer::Key;
+use proposer_journal::{Journal, JournalOptions, JournalStats};
 use store_core::Store;
 use store_objects::Orchestration;
 

@@ -9,7 +9,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::{self, Path, PathBuf};
 
-use proposer::log::{create_dir, flush_dir};
+use proposer::internal::files::{create_dir, flush_dir};
 
 use super::failure::{cannot, refused};
 use crate::program::error::RunError;

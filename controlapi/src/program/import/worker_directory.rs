@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use control_authority::{Issuer, signing_request};
 use controlapi_server::socket::for_shell;
-use proposer::log::{create_dir, write_file};
+use proposer::internal::files::{create_dir, write_file};
 use serde_json::json;
 use store_objects::wire::{Cluster, NodeRole};
 

@@ -9,7 +9,8 @@ use std::path::Path;
 
 use controlapi_manager::addresses::is_local;
 use controlapi_manager::engine::JoinOptions;
-use proposer::log::{create_dir, failed, write_file};
+use proposer::internal::files::{create_dir, write_file};
+use proposer_journal::internal::failed;
 use serde::{Deserialize, Serialize};
 
 use super::addresses;

@@ -7,7 +7,7 @@ use control_core::Refusal;
 use control_core::plumbing::{cluster_object, configure};
 use control_docker::{ChangeError, Init, Reply};
 use controlapi_manager::bootstrap::default_spec;
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 use store_core::{Store, StoreOptions, WriteTx};
 use store_objects::wire::Cluster;
 use store_objects::{Orchestration, defaults};

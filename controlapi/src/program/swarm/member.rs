@@ -9,7 +9,7 @@ use controlapi_manager::Manager;
 use controlapi_manager::cluster::{Leader, ManagerStatus};
 use controlapi_manager::engine::{Engine, worker_token};
 use controlapi_manager::member_name::member_id;
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 use store_core::{Read as _, Store};
 use store_objects::wire::Node;
 use store_objects::wire::node_status::State;

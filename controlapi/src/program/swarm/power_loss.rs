@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 
 use control_core::plumbing::cluster_object;
 use controlapi_manager::certificate_file;
+use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::for_each_seed;
-use proposer::testing::power_loss::{Run, simulate};
 use store_core::{Read as _, StoreOptions};
 use store_objects::Id;
 use store_objects::wire::Node;

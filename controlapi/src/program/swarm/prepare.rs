@@ -6,7 +6,7 @@ use control_docker::ChangeError;
 use controlapi_manager::engine::{Engine, Swarm};
 use controlapi_server::remote::Remote;
 use hyper::StatusCode;
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 
 use super::enrollment::Enrollment;
 use super::{errors, state_files};

@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 
 use controlapi_manager::{certificate_file, demotion};
 use proposer::StartError;
-use proposer::log::{create_dir, flush_dir};
+use proposer::internal::files::{create_dir, flush_dir};
 use prost_types::Timestamp;
 
 use super::enrollment::{self, Enrollment, Step, unusable};

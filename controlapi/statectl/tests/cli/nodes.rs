@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::PoisonError;
 
 use control_testing::{STARTING, Stated};
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde_json::{Value, json};
 use store_core::{Changes, Kind, Store};
 use store_objects::Orchestration;

@@ -7,7 +7,8 @@ use std::process::Command;
 use std::sync::Arc;
 
 use control_testing::{Stated, command, socket_in, until};
-use proposer::{Journal, JournalOptions, StartError};
+use proposer::StartError;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use store_core::{Changes, Read as _, Store};
 use store_objects::wire::{Config, ListNodesRequest, ListServicesRequest, Secret, Service};
@@ -83,7 +84,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
             let member = first_member(&other, &InProcess::new());
             Store::<Orchestration>::new(member).unwrap().close();
             fs::rename(other.join("states"), state.join("states")).unwrap();
-            let log = proposer::log::RaftLog::open(state, &JournalOptions::default());
+            let log = proposer_journal::internal::RaftLog::open(state, &JournalOptions::default());
             log.unwrap().save_cluster(7).unwrap();
             run_alone(state);
         },

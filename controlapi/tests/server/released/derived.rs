@@ -8,7 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use control_testing::until;
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Storage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

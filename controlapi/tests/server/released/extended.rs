@@ -5,7 +5,7 @@ use std::fs::File;
 use control_core::Control;
 use control_testing::{create, until};
 use http_body_util::BodyExt as _;
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::InProcess;
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Store, WriteTx, check_backup, schema};

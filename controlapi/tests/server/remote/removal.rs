@@ -5,7 +5,7 @@ use control_rpc::log_broker_client::LogBrokerClient;
 use control_testing::{Stated, until};
 use controlapi::bootstrap;
 use orchestrator::TRANSACTION_BYTES_MAX;
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde_json::{from_value, json};
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{

@@ -7,17 +7,19 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use std::path::Path;
 
-use crate::disk::file_error::{FileResult as _, Operation, take_path};
-use crate::disk::files::{if_found, paths_in, remove_if_found};
-use crate::disk::flush::{flush_dir, flush_file};
+use crate::disk::files::paths_in;
 use crate::disk::head::Head;
 use crate::disk::mode::Tampered;
 use crate::disk::record::{Header, Record};
 use crate::disk::state_dir::StateDir;
 use crate::disk::stored_file::{NewFile, StoredFile};
-use crate::disk::vault::{PART, Vault};
+use crate::disk::vault::Vault;
 use crate::disk::{saved, scan};
-use crate::encryption::cipher::SEAL_BYTES;
+use proposer::internal::cipher::SEAL_BYTES;
+use proposer::internal::files::PART;
+use proposer::internal::files::{FileResult as _, Operation, take_path};
+use proposer::internal::files::{flush_dir, flush_file};
+use proposer::internal::files::{if_found, remove_if_found};
 
 /// The new offsets of a file's records, by their old ones.
 pub(crate) type Offsets = HashMap<u64, u64>;

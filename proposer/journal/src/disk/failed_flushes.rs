@@ -9,10 +9,11 @@ use std::sync::{Arc, Mutex};
 
 use crate::disk::stored_file::{NewFile, PORTION};
 use crate::disk::{files, torn};
-use crate::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
-use crate::sync::lock;
-use crate::testing::{Blob, End, Recorder};
-use crate::{Journal, JournalOptions, Proposer as _, StartError, Term};
+use crate::internal::{Entry, EntryId, EntryKind, RaftLog, Vault};
+use crate::{Journal, JournalOptions};
+use proposer::internal::lock;
+use proposer::testing::{Blob, End, Recorder};
+use proposer::{Proposer as _, StartError, Term};
 
 const FIRST_FILE: &str = "log/00000000000000000001.wal";
 
@@ -29,7 +30,7 @@ struct Fault {
 /// Directories whose next check after a write reports a full disk.
 static FAILING_CHECKS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-pub(in crate::disk) fn before_check(dir: &Path, version: crate::Version) -> io::Result<()> {
+pub(super) fn before_check(dir: &Path, version: proposer::Version) -> io::Result<()> {
     let fails = |failing: &mut PathBuf| failing == dir && version.get() > 0;
     match lock(&FAILING_CHECKS).pop_if(fails) {
         Some(_) => Err(io::ErrorKind::StorageFull.into()),
@@ -37,7 +38,7 @@ pub(in crate::disk) fn before_check(dir: &Path, version: crate::Version) -> io::
     }
 }
 
-pub(super) fn before_flush(file: &File) -> io::Result<()> {
+fn before_flush(file: &File) -> io::Result<()> {
     let file = file.metadata()?;
     for fault in lock(&FAULTS).iter_mut() {
         let found = fault.path.metadata();
@@ -53,6 +54,7 @@ pub(super) fn before_flush(file: &File) -> io::Result<()> {
 }
 
 fn fail_flushes(path: PathBuf, failures: usize) {
+    proposer::internal::files::BEFORE_FLUSH.get_or_init(|| before_flush);
     let content = fs::read(&path).ok();
     let lost_from = content.map(|content| torn::written(&content) as u64);
     lock(&FAULTS).push(Fault {

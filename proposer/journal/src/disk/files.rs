@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use rustix::fs::OFlags;
 use rustix::io::Errno;
 
-use crate::StartError;
-use crate::disk::file_error::{FileResult as _, Operation, system_error, take_path};
-use crate::disk::flush::flush_data;
 use crate::disk::mode::Tampered;
+use proposer::StartError;
+use proposer::internal::files::flush_data;
+use proposer::internal::files::{FileResult as _, Operation, system_error, take_path};
 
 /// Opens a file of the directory. Creates it with mode 0600, if `options` say so. Never blocks or follows a link.
 ///
@@ -95,25 +95,10 @@ pub fn paths_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
     dir.read_dir().and_then(list).on(Operation::List, dir)
 }
 
-/// Removes a file, if it exists.
-pub(crate) fn remove_if_found(path: &Path) -> io::Result<()> {
-    if_found(fs::remove_file(path))
-        .map(drop)
-        .on(Operation::Remove, path)
-}
-
 /// Returns the size of a file in bytes; zero if it does not exist.
 pub(crate) fn len_if_found(path: &Path) -> io::Result<u64> {
     let found = if_found(path.metadata()).on(Operation::Stat, path)?;
     Ok(found.map_or(0, |found| found.len()))
-}
-
-/// Turns the error for a missing file into `None`.
-pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        result => result.map(Some),
-    }
 }
 
 /// Overwrites a file that has durably lost its last name. Ignores errors: not every disk overwrites in place anyway.

@@ -4,8 +4,8 @@ use std::io::{self, Read};
 
 use crate::disk::mode::{Mode, Tampered};
 use crate::disk::record::{Fields, Kind, Reader, damage, unsupported};
-use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
-use crate::{LogPosition, Stamp, Term};
+use proposer::internal::cipher::{Cipher, Preamble, SEAL_BYTES};
+use proposer::{LogPosition, Stamp, Term};
 
 /// The type of the file in its [`Stamp`].
 const MAGIC: [u8; 8] = *b"STATELOG";
@@ -153,7 +153,7 @@ impl Head {
     /// Reads the head of a file, and returns it with the cipher of its records.
     ///
     /// # Errors
-    /// `UnexpectedEof` if the bytes end inside the head, `Unsupported` with a [`NewerFormat`](crate::NewerFormat) if a later
+    /// `UnexpectedEof` if the bytes end inside the head, `Unsupported` with a [`NewerFormat`](proposer::NewerFormat) if a later
     /// release wrote it, `InvalidData` for any other damage.
     pub(crate) fn read(from: &mut impl Read, mode: &Mode) -> io::Result<(Self, Option<Cipher>)> {
         let mut preamble: Preamble = [0; _];

@@ -4,11 +4,11 @@
 
 use std::io;
 
-use crate::Stamp;
 use crate::disk::mode::{DataKeyError, Mode};
 use crate::disk::record::unsupported;
-use crate::encryption::cipher::Cipher;
-use crate::encryption::key::Key;
+use proposer::Key;
+use proposer::Stamp;
+use proposer::internal::cipher::Cipher;
 
 pub(crate) const NAME: &str = "data-key";
 const STAMP: Stamp = Stamp::new(*b"STATEKEY", 1);

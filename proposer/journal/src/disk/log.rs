@@ -11,9 +11,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-use crate::disk::file_error::{FileResult as _, Operation, is_out_of_descriptors};
-use crate::disk::files::{failed, open_file, remove_if_found, zero};
-use crate::disk::flush::{flush_data, flush_file};
+use crate::disk::files::{failed, open_file, zero};
 use crate::disk::head::{Checkpoint, FORMAT, Head};
 use crate::disk::log_end::{EndNote, LogEnd};
 use crate::disk::notes::Notes;
@@ -22,9 +20,12 @@ use crate::disk::record::{Kind, MARK, Record, damage};
 use crate::disk::reserve::is_full;
 use crate::disk::scan::{self, LogFile};
 use crate::disk::state_dir::{StateDir, check_name};
-use crate::encryption::cipher::{Cipher, SEAL_BYTES};
-use crate::erased::Proposal;
-use crate::{LogPosition, StartError, Term, Version};
+use proposer::internal::cipher::{Cipher, SEAL_BYTES};
+use proposer::internal::erased::Proposal;
+use proposer::internal::files::remove_if_found;
+use proposer::internal::files::{FileResult as _, Operation, is_out_of_descriptors};
+use proposer::internal::files::{flush_data, flush_file};
+use proposer::{LogPosition, StartError, Term, Version};
 
 /// The log writes zeros at least this many bytes ahead, up to a multiple of this. So only about one in a hundred small flushes
 /// has to do it.
@@ -164,7 +165,7 @@ impl Log {
     /// If the directory or the current file was removed, moved or replaced.
     pub(crate) fn check(&mut self, state_dir: &StateDir) -> io::Result<bool> {
         #[cfg(test)]
-        super::flush::tests::before_check(state_dir.path(), self.durable.accepted.version)?;
+        super::failed_flushes::before_check(state_dir.path(), self.durable.accepted.version)?;
         let is_removed = len_and_links(&self.file)
             .on(Operation::Stat, &self.current.path)?
             .1

@@ -8,13 +8,13 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
-use crate::advice::SALVAGE_ADVICE;
 use crate::disk::files::open_file;
-use crate::disk::flush::flush_file;
 use crate::disk::record::{Fields, Reader};
 use crate::disk::state_dir::{LOG_END, StateDir};
 use crate::disk::torn;
-use crate::{Stamp, StartError, Version};
+use proposer::internal::SALVAGE_ADVICE;
+use proposer::internal::files::flush_file;
+use proposer::{Stamp, StartError, Version};
 
 /// The type of the file in its [`Stamp`].
 const MAGIC: [u8; 8] = *b"STATEEND";

@@ -4,16 +4,11 @@
 //!
 //! It needs Unix: the logs rely on flushes of directories, the identity of files, and permissions for the owner alone.
 
-pub(crate) mod backup_files;
-pub(crate) mod backup_rotation;
-pub(crate) mod budget;
-pub(crate) mod compaction_limit;
 pub(crate) mod convert;
 pub(crate) mod disk_space;
-pub(crate) mod durable;
-pub(crate) mod file_error;
+#[cfg(test)]
+mod failed_flushes;
 pub(crate) mod files;
-pub(crate) mod flush;
 pub(crate) mod head;
 pub(crate) mod key_file;
 pub(crate) mod log;
@@ -26,12 +21,8 @@ pub(crate) mod record;
 pub(crate) mod reserve;
 pub(crate) mod saved;
 pub(crate) mod scan;
-#[cfg(feature = "testing")]
-#[doc(hidden)]
-pub mod simulated;
 pub(crate) mod state_dir;
 pub(crate) mod stored_file;
 pub(crate) mod survey;
 pub(crate) mod torn;
-mod user_key;
 pub(crate) mod vault;

@@ -2,9 +2,9 @@
 
 use std::io;
 
-use crate::Stamp;
-use crate::encryption::cipher::{Cipher, Preamble};
-use crate::encryption::key::Key;
+use proposer::Key;
+use proposer::Stamp;
+use proposer::internal::cipher::{Cipher, Preamble};
 
 /// Which files of a directory are encrypted, and their data key.
 #[derive(Clone, Debug, Default)]

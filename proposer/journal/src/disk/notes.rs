@@ -6,9 +6,9 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::LogPosition;
 use crate::disk::record::{Kind, Record};
-use crate::encryption::cipher::Cipher;
+use proposer::LogPosition;
+use proposer::internal::cipher::Cipher;
 
 /// The newest note of each kind.
 #[derive(Clone, Debug, Default)]

@@ -1,10 +1,10 @@
 //! Options of a journal.
 
-use crate::disk::compaction_limit::CompactionLimit;
+use proposer::CompactionLimit;
+use proposer::internal::limits::{MEMORY_BYTES_MAX, MEMORY_ENTRIES_MAX, PAYLOAD_BYTES_MAX};
+
 use crate::disk::record;
 
-/// Maximum size of a payload in bytes: `SwarmKit`'s limit for a transaction.
-const PAYLOAD_BYTES_MAX: usize = 1_572_864;
 /// Upper limit of `queue_entries_max`, because the start allocates the whole queue.
 const QUEUE_ENTRIES_LIMIT: usize = 1 << 16;
 /// Proposals that wait for the writing thread: eight times as many as a store has in flight by default.
@@ -15,10 +15,6 @@ const GROUP_ENTRIES_MAX: usize = 1_024;
 const GROUP_BYTES_MAX: usize = 4 << 20;
 /// Entries to keep before a saved state, as in `SwarmKit`.
 const HISTORY_ENTRIES_KEPT: u64 = 500;
-/// Entries to keep in memory. Older ones are read from disk.
-const MEMORY_ENTRIES_MAX: usize = 4_096;
-/// Their total size in bytes.
-const MEMORY_BYTES_MAX: usize = 16 << 20;
 /// Entries per log file: fewer than the 100 000 between compactions, so that each compaction can remove a file.
 const FILE_ENTRIES_MAX: usize = 65_536;
 /// Bytes per log file: half as many as between compactions, so that each compaction can remove a file.

@@ -5,7 +5,6 @@
 use std::fs::File;
 
 use crate::disk::files::{failed, open_file};
-use crate::disk::flush::{evict, is_refusal};
 use crate::disk::head::{Checkpoint, Head};
 use crate::disk::log::End;
 use crate::disk::log_end::LogEnd;
@@ -13,7 +12,8 @@ use crate::disk::record::Record;
 use crate::disk::reserve::Reserve;
 use crate::disk::scan::{self, Found, Item, LogFile, Scan};
 use crate::disk::state_dir::StateDir;
-use crate::{StartError, Version};
+use proposer::internal::files::{evict, is_refusal};
+use proposer::{StartError, Version};
 
 /// Receives the content of a log in order.
 pub(crate) trait Reader {

@@ -14,8 +14,8 @@ use std::error::Error;
 use std::io::{self, Read};
 
 use crate::disk::mode::Tampered;
-use crate::encryption::cipher::{Cipher, SEAL_BYTES};
-use crate::{Epoch, Incarnation, LogPosition, Term, Version};
+use proposer::internal::cipher::{Cipher, SEAL_BYTES};
+use proposer::{Epoch, Incarnation, LogPosition, Term, Version};
 
 /// Every kind begins with these bytes.
 const KIND_PREFIX: [u8; 2] = *b"ST";

@@ -13,10 +13,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
-use crate::disk::file_error::is_out_of_descriptors;
 use crate::disk::files::open_file;
 use crate::disk::state_dir::StateDir;
-use crate::sync::lock;
+use proposer::internal::files::is_out_of_descriptors;
+use proposer::internal::lock;
 
 /// Space for the log while the state is being saved, in addition to the space for the state.
 const FOR_THE_LOG: u64 = 1 << 20;

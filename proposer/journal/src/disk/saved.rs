@@ -6,13 +6,14 @@ use std::fs::{File, rename};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::advice::SALVAGE_ADVICE;
-use crate::disk::file_error::{FileResult as _, Operation};
-use crate::disk::files::{failed, len_if_found, open_file, paths_in, remove_if_found};
-use crate::disk::flush::flush_dir;
+use crate::disk::files::{failed, len_if_found, open_file, paths_in};
 use crate::disk::stored_file::{NewFile, StoredFile};
 use crate::disk::vault::Vault;
-use crate::{LogPosition, Replica, RestoreError, StartError, Version};
+use proposer::internal::SALVAGE_ADVICE;
+use proposer::internal::files::flush_dir;
+use proposer::internal::files::remove_if_found;
+use proposer::internal::files::{FileResult as _, Operation};
+use proposer::{LogPosition, Replica, RestoreError, StartError, Version};
 
 pub(crate) const PURPOSE: &str = "saved state";
 const PREFIX: &str = "state-";

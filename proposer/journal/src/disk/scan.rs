@@ -7,15 +7,15 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::{failed, open_file, paths_in};
 use crate::disk::head::Head;
 use crate::disk::mode::Mode;
 use crate::disk::record::{Header, Record};
 use crate::disk::torn;
 use crate::disk::vault::Vault;
-use crate::encryption::cipher::Cipher;
-use crate::{NewerFormat, StartError, Version};
+use proposer::internal::cipher::Cipher;
+use proposer::internal::files::{FileResult as _, Operation};
+use proposer::{NewerFormat, StartError, Version};
 
 /// A log file.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -14,27 +14,25 @@
 //! The next start finds the directory by its path, but somebody may move or replace it while the journal runs. So the journal
 //! keeps the directories and the lock open, and [`StateDir::check`] compares them with what the paths name now.
 
+use proposer::internal::files::lock_patiently;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use rustix::fs::OFlags;
 
-use crate::StartError;
-use crate::disk::durable::create_dir;
-use crate::disk::file_error::{FileResult as _, Operation};
-use crate::disk::files::{failed, if_found, open_file};
-use crate::disk::flush::OpenDir;
+use crate::disk::files::{failed, open_file};
 use crate::disk::record::damage;
 use crate::disk::saved;
 use crate::disk::vault::Vault;
-
-/// How long to wait for the lock. After a process was killed, it keeps the lock until the system has freed its memory.
-const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
+use proposer::StartError;
+use proposer::internal::files::OpenDir;
+use proposer::internal::files::create_dir;
+use proposer::internal::files::if_found;
+use proposer::internal::files::{FileResult as _, Operation};
 
 /// A directory that this process has locked.
 #[derive(Debug)]
@@ -235,27 +233,21 @@ fn take_lock(path: PathBuf) -> Result<OpenFile, StartError> {
     Ok(OpenFile { path, file })
 }
 
-pub(super) fn await_lock(
+fn await_lock(
     path: &Path,
     mut file: &File,
     try_lock: fn(&File) -> Result<(), TryLockError>,
 ) -> Result<(), StartError> {
-    let begin = Instant::now();
-    loop {
-        match try_lock(file) {
-            Ok(()) => return Ok(()),
-            Err(TryLockError::Error(source)) => return Err(failed(path)(source)),
-            Err(TryLockError::WouldBlock) if begin.elapsed() < LOCK_TIMEOUT => {
-                sleep(LOCK_TIMEOUT / 100);
-            }
-            Err(TryLockError::WouldBlock) => {
-                let mut holder = String::new();
-                let known = file.read_to_string(&mut holder).is_ok();
-                return Err(StartError::Locked {
-                    path: path.display().to_string(),
-                    holder: known.then(|| holder.trim().parse().ok()).flatten(),
-                });
-            }
+    match lock_patiently(file, try_lock) {
+        Ok(()) => Ok(()),
+        Err(TryLockError::Error(source)) => Err(failed(path)(source)),
+        Err(TryLockError::WouldBlock) => {
+            let mut holder = String::new();
+            let known = file.read_to_string(&mut holder).is_ok();
+            Err(StartError::Locked {
+                path: path.display().to_string(),
+                holder: known.then(|| holder.trim().parse().ok()).flatten(),
+            })
         }
     }
 }
@@ -334,7 +326,7 @@ mod tests {
         let first = StateDir::lock(dir.path()).unwrap();
         std::thread::scope(|scope| {
             let next = scope.spawn(|| StateDir::lock(dir.path()).map(drop));
-            sleep(LOCK_TIMEOUT / 10);
+            std::thread::sleep(proposer::internal::files::LOCK_TIMEOUT / 10);
             drop(first);
             next.join().unwrap().unwrap();
         });

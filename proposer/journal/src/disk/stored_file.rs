@@ -9,14 +9,14 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::sync::{Arc, OnceLock};
 
-use crate::Stamp;
-use crate::disk::file_error::{FileResult as _, Operation};
 use crate::disk::files::erase;
-use crate::disk::flush::{flush_data, flush_file};
 use crate::disk::mode::{Mode, Tampered};
 use crate::disk::record::unsupported;
-use crate::encryption::cipher::{Cipher, Preamble, SEAL_BYTES};
-use crate::process::Process;
+use proposer::Stamp;
+use proposer::internal::cipher::{Cipher, Preamble, SEAL_BYTES};
+use proposer::internal::files::{FileResult as _, Operation};
+use proposer::internal::files::{flush_data, flush_file};
+use proposer::process::Process;
 
 const STAMP: Stamp = Stamp::new(*b"STATEENC", 1);
 /// Content of a chunk in bytes. It stays in the processor's cache between the read and its use.

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::disk::mode::Tampered;
 use crate::disk::scan::{Found, Item, LogFile, Scan};
 use crate::disk::vault::Vault;
-use crate::{StartError, Version};
+use proposer::{StartError, Version};
 
 /// Passes each intact head and record to `visit`, in order, until that returns false.
 ///

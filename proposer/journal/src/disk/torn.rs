@@ -8,9 +8,8 @@
 //! payload itself contains a sector of zeros.
 
 use crate::disk::record::Header;
+use proposer::internal::files::SECTOR;
 
-/// A disk writes this many bytes completely or not at all.
-pub(super) const SECTOR: usize = 512;
 /// The head and the notes of a new file are shorter than this. The zeros that follow its first group are longer.
 const FIRST_WRITE_MAX: usize = 8 * SECTOR;
 

@@ -4,24 +4,23 @@
 //! Each file says whether it is encrypted, and is replaced by a rename. `data-key` is durable before the first encrypted file, and is
 //! removed after the last. It forbids plain files only while there are none. So the user's key opens the directory after any step.
 
+use proposer::internal::files::PART;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::path::{self, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
-use crate::StartError;
-use crate::disk::file_error::{FileResult as _, Operation, is_out_of_descriptors};
-use crate::disk::files::{erase, failed, if_found, open_file, remove_if_found};
-use crate::disk::flush::{OpenDir, flush_file};
+use crate::disk::files::{erase, failed, open_file};
 use crate::disk::key_file;
 use crate::disk::mode::Mode;
 use crate::disk::stored_file::{NewFile, StoredFile};
-use crate::encryption::key::Key;
-use crate::sync::lock;
-
-/// The extension of unfinished files.
-pub(crate) const PART: &str = "part";
+use proposer::Key;
+use proposer::StartError;
+use proposer::internal::files::{FileResult as _, Operation, is_out_of_descriptors};
+use proposer::internal::files::{OpenDir, flush_file};
+use proposer::internal::files::{if_found, remove_if_found};
+use proposer::internal::lock;
 
 /// The keys of a directory, which may be plain. Lock order: as declared.
 #[derive(Debug)]

@@ -12,11 +12,11 @@ use std::iter;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::Ordering;
 
-use crate::erased::{Proposal, Replica};
 use crate::journal::JournalState;
 use crate::journal::commands::{Group, panicked};
-use crate::sync::lock;
-use crate::{AbortReason, Applied, Change, Outcome, ProposalId, Term};
+use proposer::internal::erased::{Proposal, Replica};
+use proposer::internal::lock;
+use proposer::{AbortReason, Applied, Change, Outcome, ProposalId, Term};
 
 /// What to tell the replica.
 pub(super) enum ApplierCommand {

@@ -9,11 +9,12 @@ use crate::disk::files::failed;
 use crate::disk::state_dir::{StateDir, expect_journal};
 use crate::disk::vault::Vault;
 use crate::disk::{saved, scan};
-use crate::erased::{Decode, Proposal, Replica};
 use crate::journal::JournalStats;
 use crate::journal::salvage::salvage;
-use crate::sync::lock;
-use crate::{Applied, LogPosition, ProposalId, StartError, Version, backup};
+use proposer::internal::backup;
+use proposer::internal::erased::{Decode, Proposal, Replica};
+use proposer::internal::lock;
+use proposer::{Applied, LogPosition, ProposalId, StartError, Version};
 
 /// The data with which a new journal begins.
 pub(super) enum Source {

@@ -6,8 +6,8 @@ use std::io;
 
 use crossbeam_channel::Sender;
 
-use crate::LogPosition;
-use crate::erased::Proposal;
+use proposer::LogPosition;
+use proposer::internal::erased::Proposal;
 
 /// A command for the writing thread. The thread ends when all senders are dropped.
 pub(super) enum Command {

@@ -10,14 +10,14 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
-use crate::disk::budget::DiskBudget;
 use crate::disk::reserve::Reserve;
 use crate::disk::saved;
-use crate::erased::Replica;
 use crate::journal::JournalState;
 use crate::journal::commands::panicked;
-use crate::sync::lock;
-use crate::{LogPosition, Version};
+use proposer::internal::DiskBudget;
+use proposer::internal::erased::Replica;
+use proposer::internal::lock;
+use proposer::{LogPosition, Version};
 
 /// Decides when to save the state, and notifies the callers that wait for it.
 pub(super) struct Compaction {
@@ -128,7 +128,7 @@ impl Compaction {
         let (shared, replica) = (Arc::clone(&self.shared), Arc::clone(&self.replica));
         let (reserve, mut budget) = (Arc::clone(&self.reserve), self.budget);
         let (report, result) = bounded(1);
-        let thread = crate::threads::builder("journal-save");
+        let thread = proposer::internal::threads::builder("journal-save");
         let spawned = thread.spawn(move || {
             let work = AssertUnwindSafe(|| {
                 let (position, state_bytes) = replace_state(&shared, &*replica)?;
@@ -148,7 +148,7 @@ impl Compaction {
             let _ = report.send(saved);
             shared.wake_writer();
         });
-        match spawned.map_err(crate::threads::not_started) {
+        match spawned.map_err(proposer::internal::threads::not_started) {
             Ok(thread) => self.saving = Some(Saving { thread, result }),
             Err(error) => self.record(&Err(error)),
         }

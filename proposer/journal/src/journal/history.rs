@@ -8,10 +8,10 @@ use crate::disk::files::len_if_found;
 use crate::disk::record::Kind;
 use crate::disk::scan::{Item, LogFile, Scan};
 use crate::disk::vault::Vault;
-use crate::erased::{AnyPayload, Decode};
-use crate::sync::lock;
-use crate::tail::{Evicted, Tail};
-use crate::{Change, HistoryError, StartError, Version};
+use proposer::internal::erased::{AnyPayload, Decode};
+use proposer::internal::lock;
+use proposer::{Change, HistoryError, StartError, Version};
+use proposer::{Evicted, Tail};
 
 pub(super) struct History(Mutex<Inner>);
 

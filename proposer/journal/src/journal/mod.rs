@@ -19,8 +19,6 @@ use std::{io, thread};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
-use crate::calling_thread::CallingThread;
-use crate::disk::budget::DiskBudget;
 use crate::disk::convert::convert;
 use crate::disk::disk_space::DiskSpace;
 use crate::disk::files::failed;
@@ -30,20 +28,22 @@ use crate::disk::reserve::{Reserve, is_full};
 use crate::disk::saved;
 use crate::disk::state_dir::StateDir;
 use crate::disk::vault::Vault;
-use crate::encryption::key::Key;
-use crate::erased::{AnyPayload, Decode, Proposal, Rejected, Replica};
 use crate::journal::bootstrap::{Source, bootstrap};
 use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
 use crate::journal::recover::{Recovered, recover};
 use crate::journal::writer::{SharedWriter, Writer, caller};
-use crate::process::Process;
 use crate::running_time::RunningTime;
-use crate::sync::lock;
-use crate::tail::Tail;
-use crate::threads::{self, Joinable};
-use crate::{
+use proposer::Key;
+use proposer::Tail;
+use proposer::internal::CallingThread;
+use proposer::internal::DiskBudget;
+use proposer::internal::erased::{AnyPayload, Decode, Proposal, Rejected, Replica};
+use proposer::internal::lock;
+use proposer::internal::threads::{self, Joinable};
+use proposer::process::Process;
+use proposer::{
     AbortReason, Change, FLUSH_OVERDUE_AFTER, HistoryError, Incarnation, LogPosition, LogStats,
     StartError, Term, Version,
 };
@@ -87,7 +87,7 @@ pub struct JournalStats {
     pub save_error: Option<String>,
     /// Why the journal has failed, if it has. It accepts no more proposals until it is started again.
     pub failure: Option<String>,
-    /// How long the journal has been waiting for its disk, if the flush is [overdue](crate::Proposer::overdue_flush).
+    /// How long the journal has been waiting for its disk, if the flush is [overdue](proposer::Proposer::overdue_flush).
     pub overdue_flush: Option<Duration>,
 }
 

@@ -7,7 +7,6 @@ use std::panic::resume_unwind;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
-use crate::advice::SALVAGE_ADVICE;
 use crate::disk::files::failed;
 use crate::disk::head::{Checkpoint, Head};
 use crate::disk::options::JournalOptions;
@@ -17,10 +16,12 @@ use crate::disk::saved::{self, Restored};
 use crate::disk::scan::{LogFile, with_loss};
 use crate::disk::state_dir::StateDir;
 use crate::disk::survey::{finding, survey};
-use crate::erased::{AnyPayload, Decode, Replica};
 use crate::journal::unapplied::{Applying, Unapplied};
-use crate::tail::Tail;
-use crate::{LogPosition, ProposalId, StartError, Term, Version, threads};
+use proposer::Tail;
+use proposer::internal::SALVAGE_ADVICE;
+use proposer::internal::erased::{AnyPayload, Decode, Replica};
+use proposer::internal::threads;
+use proposer::{LogPosition, ProposalId, StartError, Term, Version};
 
 pub(super) const OF_A_MEMBER: &str =
     "a member of a cluster wrote this log, so it cannot be used by a single node";

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::Path;
 
-use crate::disk::files::{failed, if_found};
+use crate::disk::files::failed;
 use crate::disk::log_end::LogEnd;
 use crate::disk::read::LogFiles;
 use crate::disk::record::{Kind, Record};
@@ -16,9 +16,11 @@ use crate::disk::saved;
 use crate::disk::scan::{Item, LogFile};
 use crate::disk::state_dir::StateDir;
 use crate::disk::survey::survey;
-use crate::erased::{Decode, Proposal, Replica};
 use crate::journal::recover::OF_A_MEMBER;
-use crate::{Applied, Epoch, LogPosition, ProposalId, RestoreError, StartError, Version, backup};
+use proposer::internal::backup;
+use proposer::internal::erased::{Decode, Proposal, Replica};
+use proposer::internal::files::if_found;
+use proposer::{Applied, Epoch, LogPosition, ProposalId, RestoreError, StartError, Version};
 
 /// The name under which an operator adds a backup to the directory.
 const BACKUP: &str = "backup";

@@ -6,17 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use crate::disk::file_error::system_error;
 use crate::disk::state_dir::{NO_JOURNAL, has_data};
 use crate::disk::vault::Vault;
-use crate::encryption::key::Key;
-use crate::erased::{self, PayloadType};
 use crate::journal::bootstrap::Source;
 use crate::journal::writer::caller;
 use crate::journal::{AnyJournal, JournalOptions, JournalStats};
-use crate::process::Process;
-use crate::sync::lock;
-use crate::{
+use proposer::Key;
+use proposer::internal::erased::{self, PayloadType};
+use proposer::internal::files::system_error;
+use proposer::internal::lock;
+use proposer::process::Process;
+use proposer::{
     Change, HistoryError, LogPosition, LogStats, Payload, Proposal, Proposer, Rejected, Replica,
     StartError, Version,
 };

@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender};
 use std::{iter, mem, thread};
 
-use crate::ahead::Ahead;
 use crate::disk::options::JournalOptions;
 use crate::disk::read::Fault;
 use crate::disk::record::Record;
-use crate::erased::{AnyPayload, Decode, Proposal, Replica};
-use crate::tail::Tail;
-use crate::{Applied, Change, Epoch, LogPosition, ProposalId, StartError};
+use proposer::Tail;
+use proposer::internal::ahead::Ahead;
+use proposer::internal::erased::{AnyPayload, Decode, Proposal, Replica};
+use proposer::{Applied, Change, Epoch, LogPosition, ProposalId, StartError};
 
 /// A group ends with the entry that reaches this size in bytes, or with its file.
 const GROUP_BYTES: usize = 16 << 20;
@@ -145,7 +145,7 @@ impl Applying<'_> {
     fn apply(&self, group: &Group, old: usize, tail: &mut Tail<AnyPayload>) -> Result<(), String> {
         let encoded = group.entries.iter().map(|&(id, epoch, ref place)| {
             let payload = &group.payloads[place.clone()];
-            crate::Proposal { id, epoch, payload }
+            proposer::Proposal { id, epoch, payload }
         });
         let encoded: Vec<_> = encoded.collect();
         let (replayed, encoded) = encoded.split_at(self.replica.replay(&encoded[..old]));
@@ -156,7 +156,7 @@ impl Applying<'_> {
             return Ok(());
         }
         let decode = self.decode;
-        let decode = move |next: &crate::Proposal<&[u8]>| {
+        let decode = move |next: &proposer::Proposal<&[u8]>| {
             decode(next.payload).map_err(|error| error.to_string())
         };
         let (mut last, mut unreadable) = (None, None);

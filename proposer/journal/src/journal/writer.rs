@@ -14,17 +14,17 @@ use std::{io, mem};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 
-use crate::Term;
 use crate::disk::disk_space::DiskSpace;
 use crate::disk::log::{CHECK_INTERVAL, Log};
 use crate::disk::notes::Notes;
 use crate::disk::reserve::is_full;
-use crate::erased::Replica;
 use crate::journal::JournalState;
 use crate::journal::applier::{self, ApplierCommand, perform};
 use crate::journal::commands::{Command, Group, panicked};
 use crate::journal::compaction::Compaction;
-use crate::sync::lock;
+use proposer::Term;
+use proposer::internal::erased::Replica;
+use proposer::internal::lock;
 
 /// The writer, while its thread runs. Lock order: this, then [`JournalState::applying`].
 pub(super) type SharedWriter = Mutex<Option<Writer>>;

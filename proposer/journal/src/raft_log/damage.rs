@@ -8,9 +8,9 @@ use std::fmt::Display;
 use std::io;
 use std::path::Path;
 
-use crate::disk::file_error::advise_if_unreadable;
 use crate::disk::mode::{DataKeyError, Tampered};
-use crate::{NewerFormat, StartError};
+use proposer::internal::files::advise_if_unreadable;
+use proposer::{NewerFormat, StartError};
 
 /// The only safe advice. A damaged member cannot tell reliably how many others there are, so it covers all cases. It names the
 /// step that loses nothing first, and says what each later step gives up.
@@ -84,7 +84,7 @@ mod tests {
     use rustix::io::Errno;
 
     use super::*;
-    use crate::log::{FileResult as _, Operation, failed};
+    use crate::internal::{FileResult as _, Operation, failed};
 
     #[test]
     fn an_unreadable_file_gets_advice_and_a_start_returns_the_error_of_the_system() {

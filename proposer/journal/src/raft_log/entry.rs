@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::disk::record::{Kind, Record};
-use crate::{Epoch, Incarnation, LogPosition, Term, Version};
+use proposer::{Epoch, Incarnation, LogPosition, Term, Version};
 
 /// The ID of an entry. If two logs have an entry with the same ID, they are equal up to that entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -34,6 +34,7 @@ use self::entry::converted;
 use self::recover::recover;
 use self::state::{Command, OnDurable, State};
 use self::writer::{REMOVED_BYTES_MAX, Writer};
+use crate::JournalOptions;
 use crate::disk::convert::convert;
 use crate::disk::disk_space::DiskSpace;
 use crate::disk::head::Boundary;
@@ -42,21 +43,15 @@ use crate::disk::record::Kind;
 use crate::disk::reserve::{Reserve, is_full};
 use crate::disk::saved;
 use crate::disk::state_dir::StateDir;
-use crate::process::Process;
-use crate::sync::lock;
-use crate::{JournalOptions, StartError};
+use proposer::StartError;
+use proposer::internal::lock;
+use proposer::process::Process;
 
-pub use crate::advice::SALVAGE_ADVICE;
-pub use crate::disk::budget::DiskBudget;
-pub use crate::disk::durable::{create_dir, write_file};
-pub use crate::disk::file_error::{FileResult, Operation, is_out_of_descriptors, system_error};
 pub use crate::disk::files::{failed, io_failed, paths_in};
-pub use crate::disk::flush::{OpenDir, flush_dir, flush_file, is_refusal};
 pub use crate::disk::mode::Mode;
 pub use crate::disk::state_dir::{has_data, has_log};
 pub use crate::disk::stored_file::{NewFile, StoredFile};
 pub use crate::disk::vault::Vault;
-pub use crate::encryption::key::Key;
 pub use crate::journal::commands::panicked;
 pub use crate::running_time::{RunningTime, Ticker};
 pub use damage::{ADVICE, advise, advise_io, damaged};
@@ -176,9 +171,9 @@ impl RaftLog {
         // The receiver of `crossbeam_channel` yields the processor several times before it sleeps, which delays the next flush.
         let (wake, woken) = sync_channel(1);
         let of_thread = Arc::clone(&core);
-        let thread = crate::threads::builder("raft-log")
+        let thread = proposer::internal::threads::builder("raft-log")
             .spawn(move || of_thread.run(&woken))
-            .map_err(crate::threads::not_started)
+            .map_err(proposer::internal::threads::not_started)
             .map_err(failed(vault.dir()))?;
         let log = Self {
             core,

@@ -10,15 +10,16 @@ use std::sync::Mutex;
 use super::SharedEntry;
 use super::damage::advise_io;
 use super::state::{Place, Source, State};
-use crate::disk::file_error::{FileResult as _, Operation};
-use crate::disk::files::{if_found, open_file};
+use crate::disk::files::open_file;
 use crate::disk::head::Head;
 use crate::disk::record::{Record, damage};
 use crate::disk::scan::LogFile;
 use crate::disk::state_dir::StateDir;
 use crate::disk::vault::Vault;
-use crate::encryption::cipher::Cipher;
-use crate::sync::lock;
+use proposer::internal::cipher::Cipher;
+use proposer::internal::files::if_found;
+use proposer::internal::files::{FileResult as _, Operation};
+use proposer::internal::lock;
 
 /// Returns the existing entries of a range, but stops once the size of their payloads reaches `bytes`.
 pub(super) fn entries(

@@ -2,7 +2,6 @@
 
 use super::damage::{ADVICE, damaged};
 use super::state::{Place, Places, State, Written};
-use crate::advice::SALVAGE_ADVICE;
 use crate::disk::files::failed;
 use crate::disk::head::{Boundary, Checkpoint, FORMAT, Head};
 use crate::disk::notes::Notes;
@@ -11,7 +10,8 @@ use crate::disk::record::{Kind, Record};
 use crate::disk::saved;
 use crate::disk::scan::LogFile;
 use crate::disk::state_dir::StateDir;
-use crate::{StartError, Version};
+use proposer::internal::SALVAGE_ADVICE;
+use proposer::{StartError, Version};
 
 /// What recovery found.
 pub(super) struct Recovered {

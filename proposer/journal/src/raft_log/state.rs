@@ -11,11 +11,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::{EntryId, SharedEntry};
-use crate::Term;
 use crate::disk::convert::Offsets;
 use crate::disk::head::Boundary;
 use crate::disk::notes::Notes;
 use crate::disk::record::{Header, Kind, PAYLOAD_BYTES_MAX};
+use proposer::Term;
 
 /// Called once the entries are durable, or with the reason why they may not be.
 pub(super) type OnDurable = Box<dyn FnOnce(io::Result<()>) + Send>;

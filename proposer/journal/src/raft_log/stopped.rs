@@ -16,9 +16,10 @@ use crate::disk::saved;
 use crate::disk::state_dir::{StateDir, has_log};
 use crate::disk::survey::{finding, survey};
 use crate::disk::vault::Vault;
-use crate::erased::{Decode, Replica};
-use crate::sync::lock;
-use crate::{JournalOptions, Key, RestoreError, StartError, Version, journal};
+use crate::{JournalOptions, journal};
+use proposer::internal::erased::{Decode, Replica};
+use proposer::internal::lock;
+use proposer::{Key, RestoreError, StartError, Version};
 
 /// A directory in which no log can start while this value lives.
 #[derive(Debug)]

@@ -7,11 +7,12 @@ use std::io;
 use std::sync::Arc;
 
 use super::{Entry, EntryId, EntryKind, RaftLog};
+use crate::JournalOptions;
 use crate::disk::saved;
-use crate::erased::{self, Decode};
 use crate::journal::recover::recover;
-use crate::sync::lock;
-use crate::{JournalOptions, LogPosition, Replica, StartError, Term, Version};
+use proposer::internal::erased::{self, Decode};
+use proposer::internal::lock;
+use proposer::{LogPosition, Replica, StartError, Term, Version};
 
 impl RaftLog {
     /// Restores the saved state. Returns its position, or `None` if there is no saved state.

@@ -5,7 +5,8 @@ use std::sync::{Arc, Weak};
 use std::thread;
 
 use proposer::testing::{Blob, End, Recorder};
-use proposer::{AbortReason, CompactionLimit, Journal, JournalOptions, Proposer as _};
+use proposer::{AbortReason, CompactionLimit, Proposer as _};
+use proposer_journal::{Journal, JournalOptions};
 
 use crate::common::{Hooked, commit, start};
 

@@ -1,46 +1,12 @@
-//! Runs the conformance suite on every implementation in this crate.
+//! Runs the conformance suite on the journal.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use proposer::testing::{Minimal, conformance, durability, wrapper_conformance};
-use proposer::{
-    AnyProposer, CompactionLimit, Faulty, Journal, JournalOptions, Loopback, LoopbackOptions, Plan,
-    Term,
-};
+use proposer::testing::{Blob, End, conformance, durability};
+use proposer::{CompactionLimit, Faulty, Plan};
+use proposer_journal::{Journal, JournalOptions};
 
-#[test]
-fn loopback_conforms() {
-    conformance(Loopback::new);
-}
-
-#[test]
-fn the_minimal_log_conforms() {
-    conformance(|| Minimal::new(1_000));
-}
-
-#[test]
-fn all_wrappers_conform() {
-    wrapper_conformance(Arc::new);
-    wrapper_conformance(AnyProposer::new);
-    wrapper_conformance(|inner| Faulty::new(inner, Plan::none()));
-}
-
-#[test]
-#[should_panic = "the wrapper hides `quorum`"]
-fn a_wrapper_that_does_not_name_its_inner_proposer_is_found() {
-    wrapper_conformance(|_| Loopback::new());
-}
-
-#[test]
-fn loopback_with_little_history_and_a_late_term_conforms() {
-    let options = LoopbackOptions {
-        history_entries_max: 7,
-        first_term: Term::new(40),
-        ..LoopbackOptions::default()
-    };
-    conformance(|| Loopback::with(options.clone()));
-}
+use crate::hooked::{at_the_second, stopped_in_a_call};
 
 /// Small limits, so that every check covers full groups, new files, saved states and compaction.
 fn small() -> JournalOptions {
@@ -78,4 +44,31 @@ fn journal_is_durable() {
 fn an_encrypted_journal_is_durable() {
     let dir = tempfile::tempdir().unwrap();
     durability(|| Journal::open_or_create_encrypted(dir.path(), small(), &[7; 32].into()).unwrap());
+}
+
+#[test]
+fn faulty_conforms_with_a_journal_inside() {
+    let dir = tempfile::tempdir().unwrap();
+    let count = std::cell::Cell::new(0);
+    conformance(|| {
+        count.set(count.get() + 1);
+        let dir = dir.path().join(count.get().to_string());
+        let journal = Journal::open_or_create(dir, JournalOptions::default()).unwrap();
+        Faulty::new(journal, Plan::random(count.get()))
+    });
+}
+
+/// The replica was dropped too early. Later transactions had no replica, so the journal failed.
+#[test]
+fn a_replica_may_stop_faulty_on_a_thread_of_the_inner_proposer() {
+    let dir = tempfile::tempdir().unwrap();
+    let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
+    let faulty = Faulty::new(journal, Plan::none());
+    stopped_in_a_call(faulty, at_the_second, |faulty, recorder| {
+        let last = (0..4).map_while(|seed| recorder.submit(faulty, Blob::new(seed, 10)).ok());
+        let last = last.last().unwrap();
+        assert_eq!(recorder.wait(last), End::Applied);
+        // It stops with the next command.
+        faulty.release();
+    });
 }

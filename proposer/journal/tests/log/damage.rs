@@ -11,11 +11,10 @@ use std::time::Instant;
 use crate::common::{
     PATIENCE, RECORD, commit, copy, forget_end, log_files, payloads, saved_states, seed, start,
 };
-use proposer::log::SALVAGE_ADVICE;
+use proposer::internal::SALVAGE_ADVICE;
 use proposer::testing::{Blob, Recorder};
-use proposer::{
-    HistoryError, Journal, JournalOptions, Proposer, Release, Replica, Stamp, StartError, Version,
-};
+use proposer::{HistoryError, Proposer, Release, Replica, Stamp, StartError, Version};
+use proposer_journal::{Journal, JournalOptions};
 
 const ENTRIES: u64 = 60;
 

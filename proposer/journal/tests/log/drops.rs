@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 
 use proposer::{
-    AbortReason, Applied, DecodeError, Epoch, Incarnation, Journal, JournalOptions, LogPosition,
-    Loopback, LoopbackOptions, Outcome, Payload, Peer, Proposal, ProposalId, Proposer, Replica,
-    RestoreError, Term, Version,
+    AbortReason, Applied, DecodeError, Epoch, Incarnation, LogPosition, Loopback, LoopbackOptions,
+    Outcome, Payload, Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, Term, Version,
 };
+use proposer_journal::{Journal, JournalOptions};
 
 use crate::common::PATIENCE;
 

@@ -6,7 +6,8 @@ use std::fs;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use proposer::{JournalOptions, Proposer as _, StartError, Version};
+use proposer::{Proposer as _, StartError, Version};
+use proposer_journal::JournalOptions;
 use tempfile::TempDir;
 
 use crate::common::{

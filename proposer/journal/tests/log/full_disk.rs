@@ -10,12 +10,13 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use proposer::log::{Entry, EntryId, EntryKind, RaftLog};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, CompactionLimit, DecodeError, Journal, JournalOptions, LogPosition,
-    Outcome, Payload, Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, Term,
+    AbortReason, Applied, CompactionLimit, DecodeError, LogPosition, Outcome, Payload, Peer,
+    Proposal, ProposalId, Proposer, Replica, RestoreError, Term,
 };
+use proposer_journal::internal::{Entry, EntryId, EntryKind, RaftLog};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_testing::on_a_small_disk;
 
 use crate::callers::update;

@@ -14,9 +14,10 @@ use crate::common::{
 };
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, CompactionLimit, Epoch, HistoryError, Journal, JournalOptions, Proposer,
-    Replica, StartError, Version,
+    AbortReason, Applied, CompactionLimit, Epoch, HistoryError, Proposer, Replica, StartError,
+    Version,
 };
+use proposer_journal::{Journal, JournalOptions};
 
 fn options() -> JournalOptions {
     JournalOptions::default()

@@ -9,10 +9,8 @@ use std::time::Instant;
 
 use crate::common::{Hooked, PATIENCE, commit, start};
 use proposer::testing::{Blob, End, Recorder};
-use proposer::{
-    AbortReason, Applied, CompactionLimit, Journal, JournalOptions, Proposer, Replica, StartError,
-    Version,
-};
+use proposer::{AbortReason, Applied, CompactionLimit, Proposer, Replica, StartError, Version};
+use proposer_journal::{Journal, JournalOptions};
 
 fn options() -> JournalOptions {
     JournalOptions::default()

@@ -4,7 +4,8 @@ use std::fs;
 use std::sync::Arc;
 
 use proposer::testing::{Blob, End, Recorder};
-use proposer::{Applied, Journal, JournalOptions, Proposer as _, StartError};
+use proposer::{Applied, Proposer as _, StartError};
+use proposer_journal::{Journal, JournalOptions};
 
 use crate::common::{Hooked, log_files, start};
 

@@ -6,15 +6,14 @@ mod conformance;
 mod damage;
 mod drops;
 mod encryption;
-mod faulty;
 mod full_disk;
+#[path = "../../../tests/contract/hooked.rs"]
+mod hooked;
 mod journal;
 mod journal_edge_cases;
 mod long_replay;
-mod loopback;
 mod moved_directory;
 mod power_loss;
 mod raft_log;
 mod saves;
-mod suite;
 mod torn;

@@ -7,7 +7,8 @@ use std::time::Instant;
 
 use crate::common::{PATIENCE, commit, log_files, payloads, start};
 use proposer::testing::{Blob, End};
-use proposer::{AbortReason, JournalOptions, Proposer};
+use proposer::{AbortReason, Proposer};
+use proposer_journal::JournalOptions;
 
 /// Changes the directory of an idle journal, waits until the journal fails, and returns the reason.
 #[track_caller]

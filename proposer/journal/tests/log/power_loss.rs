@@ -3,13 +3,14 @@
 use std::sync::{Arc, mpsc};
 use std::{fs, iter};
 
-use proposer::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
-use proposer::testing::power_loss::{Run, simulate};
+use proposer::internal::backup;
+use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::{Blob, End, Random, Recorder, for_each_seed};
 use proposer::{
-    CompactionLimit, Epoch, Journal, JournalOptions, Key, Proposer as _, Replica as _, StartError,
-    Term, Version, backup,
+    CompactionLimit, Epoch, Key, Proposer as _, Replica as _, StartError, Term, Version,
 };
+use proposer_journal::internal::{Entry, EntryId, EntryKind, RaftLog, Vault};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_testing::is_linux_or_skip;
 
 const REPLAY: &str = "cargo test --workspace --test log power_loss::";

@@ -9,9 +9,10 @@ use std::path::Path;
 use std::sync::mpsc::channel;
 
 use crate::common::{KEY, commit, copy, encrypt, forget_end, log_files, payloads, seed, start};
-use proposer::log::{Entry, EntryId, EntryKind, RaftLog, Vault};
 use proposer::testing::Recorder;
-use proposer::{JournalOptions, Replica, StartError, Term};
+use proposer::{Replica, StartError, Term};
+use proposer_journal::JournalOptions;
+use proposer_journal::internal::{Entry, EntryId, EntryKind, RaftLog, Vault};
 
 /// Options with which the log has many files, and reads most entries from disk.
 fn options() -> JournalOptions {

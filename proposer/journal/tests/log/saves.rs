@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use proposer::testing::{Blob, Recorder};
-use proposer::{CompactionLimit, Journal, JournalOptions, Proposer as _, Version};
+use proposer::{CompactionLimit, Proposer as _, Version};
+use proposer_journal::{Journal, JournalOptions};
 
 use crate::common::{Hooked, PATIENCE, commit, saved_states};
 

@@ -7,9 +7,10 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use crate::common::{Paused, commit, copy, encrypt, forget_end, log_files, payloads, start};
-use proposer::log::RaftLog;
+use proposer::StartError;
 use proposer::testing::{Blob, End};
-use proposer::{JournalOptions, StartError};
+use proposer_journal::JournalOptions;
+use proposer_journal::internal::RaftLog;
 
 const SECTOR: usize = 512;
 

@@ -226,7 +226,7 @@ fn unusable(setting: &str, file: &Path, error: impl Display) -> Error {
 
 fn read_pem(setting: &str, file: &Path) -> Result<Vec<u8>> {
     let text = std::fs::read(file).map_err(|error| unusable(setting, file, error))?;
-    Ok(proposer::pem::without_marks(&text))
+    Ok(proposer::internal::pem::without_marks(&text))
 }
 
 fn read_certificates(setting: &str, file: &Path) -> Result<Vec<CertificateDer<'static>>> {

@@ -1,6 +1,6 @@
 //! The calls of the replica.
 
-use proposer::erased::Proposal;
+use proposer::internal::erased::Proposal;
 use proposer::{Applied, Change, Incarnation, LogPosition, ProposalId, Term, Version};
 
 use super::Driver;

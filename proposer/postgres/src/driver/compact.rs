@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use proposer::erased::Replica;
-use proposer::log::DiskBudget;
-use proposer::{CompactionLimit, RequestError, threads};
+use proposer::internal::DiskBudget;
+use proposer::internal::erased::Replica;
+use proposer::internal::threads;
+use proposer::{CompactionLimit, RequestError};
 
 use crate::checkpoint::{self, Checkpoint};
 use crate::options::PostgresOptions;

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use proposer::erased::Proposal;
+use proposer::internal::erased::Proposal;
 use proposer::{AbortReason, Confirmation, Outcome, Peer, Term};
 
 use crate::tables::lost::LostRows;

@@ -5,7 +5,7 @@
 use std::mem;
 use std::time::{Duration, Instant};
 
-use proposer::erased::{Proposal, Rejected};
+use proposer::internal::erased::{Proposal, Rejected};
 use proposer::{AbortReason, Confirmation, LogPosition, Outcome, ProposalId, Term};
 
 use super::following::{Following, Victory};

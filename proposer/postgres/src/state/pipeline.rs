@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use proposer::erased::{Proposal, Rejected};
+use proposer::internal::erased::{Proposal, Rejected};
 use proposer::{AbortReason, LogPosition, ProposalId};
 
 use super::Action;

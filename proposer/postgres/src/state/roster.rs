@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use proposer::erased::PayloadType;
+use proposer::internal::erased::PayloadType;
 use proposer::{ClusterStats, MemberStats, Peer, Term};
 
 use crate::options::PostgresOptions;

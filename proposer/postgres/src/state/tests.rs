@@ -7,7 +7,7 @@ mod repair;
 
 use std::time::Duration;
 
-use proposer::erased::{self, Proposal};
+use proposer::internal::erased::{self, Proposal};
 use proposer::testing::Blob;
 use proposer::{Epoch, Incarnation, Outcome, ProposalId, Version};
 

@@ -1,6 +1,6 @@
 //! An entry is a group of proposals, which is committed as a whole. Each proposal is five numbers, and then its payload.
 
-use proposer::erased;
+use proposer::internal::erased;
 use proposer::{Epoch, Incarnation, Proposal, ProposalId, Term, Version};
 
 /// The version, the epoch, the term, the incarnation and the length of the payload, each little-endian.

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use proposer::cipher::{Cipher, Preamble};
+use proposer::internal::cipher::{Cipher, Preamble};
 use proposer::{Key, Stamp};
 
 use crate::error::{Error, Result};

@@ -7,7 +7,8 @@ use std::{env, fs, thread};
 use proposer::DatabaseProblem::{
     Backup, Damaged, Incompatible, Key as WrongKey, NoTables, Settings, TablesExist, Unavailable,
 };
-use proposer::{Journal, JournalOptions, Key};
+use proposer::Key;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_postgres::Database;
 use statehouse::raft::testing::TestCluster;
 

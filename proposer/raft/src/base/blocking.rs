@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use proposer::log::is_out_of_descriptors;
+use proposer::internal::files::is_out_of_descriptors;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 

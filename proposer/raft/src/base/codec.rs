@@ -8,7 +8,7 @@ use std::io;
 use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
-use proposer::erased::{Decode, Proposal};
+use proposer::internal::erased::{Decode, Proposal};
 use proposer::{Epoch, Incarnation, ProposalId, Term, Version};
 
 use crate::base::large::is_large;
@@ -338,7 +338,7 @@ fn too_short() -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proposer::erased::{self, PayloadType};
+    use proposer::internal::erased::{self, PayloadType};
     use proposer::testing::Blob;
 
     const DECODE: Decode = PayloadType::of::<Blob>().decode;

@@ -64,7 +64,7 @@ pub struct RaftOptions {
 }
 
 impl RaftOptions {
-    /// Sets after how many bytes of log the member saves the state, like [`proposer::JournalOptions::with_compaction_bytes`].
+    /// Sets after how many bytes of log the member saves the state, like [`proposer_journal::JournalOptions::with_compaction_bytes`].
     #[must_use]
     pub const fn with_compaction_bytes(mut self, limit: CompactionLimit) -> Self {
         self.compact_after_bytes = limit;

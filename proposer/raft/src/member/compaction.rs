@@ -1,4 +1,4 @@
-//! Keeps a member within its [`DiskBudget`](proposer::log::DiskBudget): asks openraft to save the state, and to purge the log.
+//! Keeps a member within its [`DiskBudget`](proposer::internal::DiskBudget): asks openraft to save the state, and to purge the log.
 //!
 //! openraft ignores a request to save while it saves, and postpones a purge of entries that are on their way to a follower. So the
 //! conditions here stay true until the work is done.
@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::log::RaftLog;
+use proposer_journal::internal::RaftLog;
 use tokio::time::timeout;
 
 use crate::base::blocking::blocking;

@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering;
 use futures_util::future::join_all;
 use openraft::Snapshot;
 use proposer::StartError;
-use proposer::log::io_failed;
+use proposer_journal::internal::io_failed;
 use tokio::time::sleep;
 
 use crate::base::fatal::cause;

@@ -11,7 +11,8 @@ use std::io::{self, Read};
 use std::sync::atomic::Ordering;
 
 use futures_util::future::{BoxFuture, join_all};
-use proposer::{LogPosition, RequestError, backup};
+use proposer::internal::backup;
+use proposer::{LogPosition, RequestError};
 
 use crate::member::Member;
 use crate::member::founding::{agree, initialize, links_to_others};

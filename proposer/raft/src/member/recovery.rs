@@ -20,7 +20,7 @@ use std::io;
 use std::sync::Arc;
 
 use openraft::EntryPayload;
-use proposer::erased::{Proposal, Replica};
+use proposer::internal::erased::{Proposal, Replica};
 use proposer::{Incarnation, LogPosition, ProposalId, Term};
 
 use crate::base::blocking::blocking;

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::{fmt, io};
 
-use proposer::log::{failed, has_log};
 use proposer::{Key, MemberId, Payload, StartError};
+use proposer_journal::internal::{failed, has_log};
 
 use crate::base::cluster_id::ClusterId;
 use crate::base::options::RaftOptions;
@@ -192,7 +192,7 @@ impl<T: Payload> RaftBuilder<T> {
 
 /// # Starting with existing data
 impl<T: Payload> RaftBuilder<T> {
-    /// Continues with the data of the [`Journal`](proposer::Journal) in the [directory](Self::dir) of the named member. Call this on all
+    /// Continues with the data of the [`Journal`](proposer_journal::Journal) in the [directory](Self::dir) of the named member. Call this on all
     /// members, at every start: it changes nothing for other directories, and the directory of a former journal needs it ever after.
     ///
     /// With [`open`](Self::open), the named member bootstraps the cluster, once all other [listed members](Self::members) run with empty

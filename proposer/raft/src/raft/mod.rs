@@ -12,14 +12,15 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::FutureExt as _;
-use proposer::erased::{self, AnyPayload, Decode, PayloadType};
-use proposer::log::{Vault, system_error};
+use proposer::internal::erased::{self, AnyPayload, Decode, PayloadType};
+use proposer::internal::files::system_error;
+use proposer::internal::threads::{self, Joinable};
 use proposer::process::Process;
-use proposer::threads::{self, Joinable};
 use proposer::{
     AbortReason, Change, Cluster, HistoryError, Key, LogStats, MemberId, Payload, Proposal,
     ProposalId, Proposer, Quorum, Rejected, Replica, RequestError, StartError, Term, Version,
 };
+use proposer_journal::internal::Vault;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::sync::{oneshot, watch};

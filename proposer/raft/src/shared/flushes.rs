@@ -11,8 +11,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use proposer::log::RunningTime;
 use proposer::{FLUSH_OVERDUE_AFTER, LogStats};
+use proposer_journal::internal::RunningTime;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use tokio::time::Instant;

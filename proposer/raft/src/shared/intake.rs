@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use proposer::erased::{Proposal, Rejected};
+use proposer::internal::erased::{Proposal, Rejected};
 use proposer::{AbortReason, Epoch, Incarnation, LogPosition, Outcome, Peer, ProposalId, Term};
 
 use crate::base::large::is_large;
@@ -351,7 +351,7 @@ const fn attempt(id: ProposalId) -> Attempt {
 mod tests {
     use std::assert_matches;
 
-    use proposer::erased;
+    use proposer::internal::erased;
     use proposer::testing::{Blob, Random};
     use proposer::{Epoch, Version};
 
@@ -545,7 +545,7 @@ mod tests {
         );
         let (is_full, payloads) = (
             Arc::clone(&disk.is_full),
-            proposer::erased::PayloadType::of::<Blob>(),
+            proposer::internal::erased::PayloadType::of::<Blob>(),
         );
         let member = crate::shared::MemberState::new(
             1,

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
-use proposer::erased::{PayloadType, Proposal, Rejected};
+use proposer::internal::erased::{PayloadType, Proposal, Rejected};
 use proposer::process::Process;
 use proposer::{AbortReason, Confirmation, LogPosition, LogStats, Quorum, Tail, Term};
 use tokio::sync::mpsc::UnboundedSender;
@@ -381,7 +381,7 @@ impl Quorum for MemberState {
 mod tests {
     use std::collections::BTreeSet;
 
-    use proposer::erased;
+    use proposer::internal::erased;
     use proposer::testing::Blob;
     use proposer::{Epoch, Incarnation, ProposalId, Version};
 

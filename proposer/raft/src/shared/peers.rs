@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use proposer::log::ADVICE;
+use proposer_journal::internal::ADVICE;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::{fs, io};
 
-use proposer::log::{FileResult as _, Operation};
+use proposer::internal::files::{FileResult as _, Operation};
 
 use crate::base::codec::{Decoder, Encode};
 use crate::base::sync::lock;

@@ -8,9 +8,9 @@ use std::{fs, io};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use proposer::JournalOptions;
-use proposer::log::{EntryId, RaftLog, SharedEntry};
 use proposer::testing::Random;
+use proposer_journal::JournalOptions;
+use proposer_journal::internal::{EntryId, RaftLog, SharedEntry};
 use tempfile::TempDir;
 use tokio::time::sleep;
 

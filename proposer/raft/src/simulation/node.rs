@@ -6,7 +6,7 @@ use std::sync::mpsc::{self, Sender, TryRecvError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use proposer::erased;
+use proposer::internal::erased;
 use proposer::testing::Random;
 use proposer::{
     AbortReason, Change, HistoryError, Proposal, Proposer, Rejected, Replica, StartError, Version,

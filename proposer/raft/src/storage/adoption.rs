@@ -1,4 +1,4 @@
-//! Turns the directory of a [`Journal`](proposer::Journal) into that of a cluster's first member, in place.
+//! Turns the directory of a [`Journal`](proposer_journal::Journal) into that of a cluster's first member, in place.
 //!
 //! A journal numbers its entries as Raft does, but has neither votes nor members. So the state is saved once with the first members, and
 //! the next term follows those of the journal. The journal's saved state and entries are removed afterwards. An interrupted adoption is
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use proposer::log::{EntryKind, RaftLog};
+use proposer_journal::internal::{EntryKind, RaftLog};
 
 use crate::base::codec::Encode;
 use crate::base::types::{LogId, Vote};
@@ -17,7 +17,7 @@ use crate::storage::driver::Driver;
 use crate::storage::first_state::describe;
 
 impl Storage {
-    /// Returns whether the directory still belongs to a [`Journal`](proposer::Journal): one has used it, and
+    /// Returns whether the directory still belongs to a [`Journal`](proposer_journal::Journal): one has used it, and
     /// no member has [taken it over](crate::RaftBuilder::take_over_from) yet.
     ///
     /// # Errors

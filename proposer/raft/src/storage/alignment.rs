@@ -2,7 +2,7 @@
 
 use std::io;
 
-use proposer::log::EntryKind;
+use proposer_journal::internal::EntryKind;
 
 use crate::storage::Storage;
 use crate::storage::log_store::entry_id;

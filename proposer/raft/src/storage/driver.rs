@@ -16,9 +16,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 
 use openraft::EntryPayload;
-use proposer::erased::{Proposal, Replica};
-use proposer::log::panicked;
+use proposer::internal::erased::{Proposal, Replica};
 use proposer::{AbortReason, Applied, Change, LogPosition, Peer, ProposalId, RestoreError, Term};
+use proposer_journal::internal::panicked;
 use tokio::time::Instant;
 
 use crate::base::codec::EncodedPayload;

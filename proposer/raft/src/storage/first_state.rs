@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
-use proposer::erased::Replica;
-use proposer::{FirstState, Key, StartError, backup};
+use proposer::internal::backup;
+use proposer::internal::erased::Replica;
+use proposer::{FirstState, Key, StartError};
 
 use crate::base::codec::Encode;
 use crate::base::types::{LogId, Membership, SnapshotMeta, StoredMembership};

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use proposer::log::{EntryId, RaftLog, SharedEntry};
+use proposer_journal::internal::{EntryId, RaftLog, SharedEntry};
 
 use crate::base::blocking::blocking;
 use crate::base::sync::lock;

@@ -13,9 +13,9 @@ use bytes::Bytes;
 use futures_util::{Stream, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend};
-use proposer::erased::{PayloadType, Proposal};
-use proposer::log::{self, EntryId, EntryKind};
+use proposer::internal::erased::{PayloadType, Proposal};
 use proposer::{ProposalId, Term};
+use proposer_journal::internal::{self as log, EntryId, EntryKind};
 use tokio::time::sleep;
 
 use crate::base::blocking::with_descriptors;

@@ -3,7 +3,7 @@
 use std::io;
 
 use openraft::EntryPayload;
-use proposer::log::{EntryKind, SharedEntry};
+use proposer_journal::internal::{EntryKind, SharedEntry};
 
 use crate::base::cluster_id::ClusterId;
 use crate::base::codec::decode_content;

@@ -20,11 +20,13 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::{
-    ADVICE, EntryKind, RaftLog, Vault, advise, create_dir, damaged, failed, io_failed, system_error,
-};
+use proposer::internal::files::{create_dir, system_error};
 use proposer::process::Process;
-use proposer::{JournalOptions, Key, MemberId, StartError};
+use proposer::{Key, MemberId, StartError};
+use proposer_journal::JournalOptions;
+use proposer_journal::internal::{
+    ADVICE, EntryKind, RaftLog, Vault, advise, damaged, failed, io_failed,
+};
 
 use crate::base::cluster_id::ClusterId;
 use crate::shared::intake::DiskState;
@@ -61,7 +63,7 @@ impl Storage {
     ///
     /// [`RaftBuilder::dir`](crate::RaftBuilder::dir) does this for you. Call it to keep the storage apart from that directory.
     ///
-    /// In the directory of a [`Journal`](proposer::Journal), [`take_over_from`](crate::RaftBuilder::take_over_from) continues with its state.
+    /// In the directory of a [`Journal`](proposer_journal::Journal), [`take_over_from`](crate::RaftBuilder::take_over_from) continues with its state.
     ///
     /// # Errors
     /// If another process uses the directory, or what it contains is damaged or incomplete. Nothing is changed then.
@@ -142,7 +144,7 @@ impl Storage {
         })
     }
 
-    /// Returns whether no member has used the storage yet, nor a [`Journal`](proposer::Journal).
+    /// Returns whether no member has used the storage yet, nor a [`Journal`](proposer_journal::Journal).
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.log.last().is_none()

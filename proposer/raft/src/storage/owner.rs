@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::{fs, io};
 
-use proposer::log::{FileResult as _, Operation, flush_dir, paths_in};
+use proposer::internal::files::{FileResult as _, Operation, flush_dir};
+use proposer_journal::internal::paths_in;
 
 use crate::base::sync::lock;
 

@@ -2,8 +2,8 @@
 
 use std::io;
 
-use proposer::log::{EntryKind, SharedEntry};
 use proposer::{LogPosition, Proposal};
+use proposer_journal::internal::{EntryKind, SharedEntry};
 
 use crate::base::codec::{Decoder, EncodedPayload};
 use crate::storage::driver::Driver;

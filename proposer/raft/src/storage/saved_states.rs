@@ -21,11 +21,10 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use proposer::Key;
 use proposer::Stamp;
-use proposer::log::{
-    FileResult as _, Key, Mode, NewFile, OpenDir, Operation, RaftLog, StoredFile, advise_io,
-    paths_in,
-};
+use proposer::internal::files::{FileResult as _, OpenDir, Operation};
+use proposer_journal::internal::{Mode, NewFile, RaftLog, StoredFile, advise_io, paths_in};
 
 use crate::base::codec::malformed;
 use crate::base::sync::lock;

@@ -5,9 +5,11 @@ use std::io;
 use std::ops::Range;
 
 use openraft::EntryPayload;
-use proposer::erased::{Decode, Replica};
-use proposer::log::{EntryKind, SharedEntry, StoppedDir, StoppedLog, advise, damaged, failed};
+use proposer::internal::erased::{Decode, Replica};
 use proposer::{Applied, LogPosition, Proposal, StartError, Version};
+use proposer_journal::internal::{
+    EntryKind, SharedEntry, StoppedDir, StoppedLog, advise, damaged, failed,
+};
 
 use crate::base::codec::{Decoder, EncodedPayload, decode_content, malformed};
 use crate::storage::STATES;

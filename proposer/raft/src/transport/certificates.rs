@@ -5,8 +5,8 @@ use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
-use proposer::backup::replace_file;
-use proposer::log::{create_dir, flush_dir, flush_file, is_refusal};
+use proposer::internal::backup::replace_file;
+use proposer::internal::files::{create_dir, flush_dir, flush_file, is_refusal};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::NamedTempFile;
 use tokio_rustls::rustls::pki_types::CertificateDer;
@@ -87,9 +87,10 @@ impl Authority {
             self.issuer.key().public_key_raw(),
             fs::read(file).unwrap_or_default(),
         );
-        let roots: Vec<_> = CertificateDer::pem_slice_iter(&proposer::pem::without_marks(&text))
-            .map_while(Result::ok)
-            .collect();
+        let roots: Vec<_> =
+            CertificateDer::pem_slice_iter(&proposer::internal::pem::without_marks(&text))
+                .map_while(Result::ok)
+                .collect();
         roots.len() > 1
             && roots
                 .iter()

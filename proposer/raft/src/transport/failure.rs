@@ -2,7 +2,7 @@
 
 use std::io;
 
-use proposer::log::is_out_of_descriptors;
+use proposer::internal::files::is_out_of_descriptors;
 
 /// What a failed connection says about the member at its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

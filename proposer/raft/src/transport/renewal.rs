@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use proposer::{StartError, threads};
+use proposer::StartError;
+use proposer::internal::threads;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::base::sync::lock;

@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use proposer::log::is_out_of_descriptors;
-use proposer::threads;
+use proposer::internal::files::is_out_of_descriptors;
+use proposer::internal::threads;
 use rustix::net::sockopt;
 use tokio::net::TcpStream;
 use tokio::sync::watch;

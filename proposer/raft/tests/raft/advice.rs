@@ -2,7 +2,8 @@
 
 use std::fs::{self, File};
 
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use proposer_testing::in_own_process;
 use store_core::Store;

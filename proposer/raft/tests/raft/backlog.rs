@@ -60,7 +60,7 @@ fn write_behind_a_restore(writes: usize, bytes: usize, commits: usize, wait: Dur
     AT_GATE.store(0, SeqCst);
     let early = thread::scope(|scope| {
         let _gate = GATE.write().unwrap_or_else(PoisonError::into_inner);
-        let client = proposer::threads::builder("client");
+        let client = proposer::internal::threads::builder("client");
         let client = client.spawn_scoped(scope, || {
             store.restore(&*saved).unwrap();
             until("both followers", || {

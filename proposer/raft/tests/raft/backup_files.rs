@@ -6,7 +6,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::mpsc;
 
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{AbortReason, Key, RestoreError};
 use store_core::{BackupError, Read as _, Store, check_backup};
 

@@ -5,7 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use proposer::{Journal, JournalOptions, Loopback, Proposer as _};
+use proposer::{Loopback, Proposer as _};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{Key, MemberId, RaftOptions, RestoreError, StartError, Storage};
 use store_core::{BackupReport, Read as _, Store, Version, Watch};
 

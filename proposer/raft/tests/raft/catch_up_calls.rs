@@ -4,9 +4,10 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use proposer::{
-    AbortReason, Applied, Journal, JournalOptions, LogPosition, Outcome, Peer, Proposal,
-    Proposer as _, Replica, RestoreError, Term,
+    AbortReason, Applied, LogPosition, Outcome, Peer, Proposal, Proposer as _, Replica,
+    RestoreError, Term,
 };
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Raft};
 use store_core::{Changes, Store};
 

@@ -7,7 +7,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::support::*;
-use proposer::{CompactionLimit, Journal, JournalOptions, Proposer};
+use proposer::{CompactionLimit, Proposer};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{
     Connection, InProcess, Leadership, MemberId, Raft, RaftOptions, RequestError, Storage,
     Transport, TransportFuture,

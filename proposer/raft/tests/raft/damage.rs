@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use proposer::log::ADVICE;
 use proposer::testing::{Random, for_each_seed, report_progress};
-use proposer::{Journal, JournalOptions, Key, StartError};
+use proposer::{Key, StartError};
+use proposer_journal::internal::ADVICE;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Raft, RaftBuilder, RaftOptions, Storage};
 use store_core::{Changes, Read as _, Store};
 

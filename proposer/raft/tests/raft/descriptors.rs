@@ -6,7 +6,8 @@ use std::sync::{Arc, mpsc};
 use std::thread::{self, sleep};
 use std::time::Duration;
 
-use proposer::{CompactionLimit, Journal, JournalOptions, Key};
+use proposer::{CompactionLimit, Key};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Raft, RaftOptions};
 use proposer_testing::Descriptors;
 use store_core::{Read as _, Store};

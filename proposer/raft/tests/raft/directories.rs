@@ -4,7 +4,8 @@ use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Key, MemberId, Raft, RaftBuilder, StartError, Storage};
 use store_core::{Changes, Read as _, Store};
 

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use proposer::testing::{Random, for_each_seed, report_progress};
-use proposer::{CompactionLimit, Journal, JournalOptions, Proposer as _};
+use proposer::{CompactionLimit, Proposer as _};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use serde::{Deserialize, Serialize};
 use store_core::{Changes, Meta, Object, Read as _, Schema, Store, Version, schema};

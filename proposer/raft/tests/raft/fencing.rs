@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use proposer::{Journal, JournalOptions, Term};
+use proposer::Term;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{RaftBuilder, RaftOptions};
 use store_core::{Kind, Query, Read as _, Store, StoreOptions};
 

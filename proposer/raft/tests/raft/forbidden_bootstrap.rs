@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{MemberId, Raft, RaftBuilder, RaftOptions, StartError};
 use store_core::{Changes, Read as _, Store};
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::http::Request;
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{RaftBuilder, RaftOptions, Storage};
 use proposer_testing::in_own_process;
 use serde::ser::Error as _;

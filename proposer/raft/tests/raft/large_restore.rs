@@ -126,7 +126,10 @@ fn restore(
     );
     let (leader, away) = (cluster.leader(), cluster.follower().id);
     cluster.stop(away);
-    let (store, client) = (leader.store.clone(), proposer::threads::builder("client"));
+    let (store, client) = (
+        leader.store.clone(),
+        proposer::internal::threads::builder("client"),
+    );
     let elections = || leader.store.cluster().unwrap().stats().elections;
     let before = elections();
     restoring(true);

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::erased::{self, PayloadType};
-use proposer::log::{StoppedDir, Vault};
+use proposer::internal::erased::{self, PayloadType};
+use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::for_each_seed;
-use proposer::testing::power_loss::{Run, simulate};
-use proposer::{Journal, JournalOptions};
+use proposer_journal::internal::{StoppedDir, Vault};
+use proposer_journal::{Journal, JournalOptions};
+use proposer_raft::internal::replay_stopped;
 use proposer_raft::{
     Authority, ClusterId, Identity, Key, MemberId, RaftBuilder, RaftOptions, StartError, Storage,
-    replay_stopped,
 };
 use proposer_testing::is_linux_or_skip;
 use store_core::internal::offline;
@@ -256,9 +256,10 @@ fn an_interrupted_force_is_completed_by_the_same_start() {
             _ = std::fs::remove_dir_all(&dir);
             copy(&first.path().join("1"), &dir.join("1"));
             for file in files_in(&dir) {
-                proposer::log::flush_file(&std::fs::File::open(&file).unwrap()).unwrap();
-                proposer::log::create_dir(file.parent().unwrap()).unwrap();
-                proposer::log::flush_dir(file.parent().unwrap()).unwrap();
+                proposer::internal::files::flush_file(&std::fs::File::open(&file).unwrap())
+                    .unwrap();
+                proposer::internal::files::create_dir(file.parent().unwrap()).unwrap();
+                proposer::internal::files::flush_dir(file.parent().unwrap()).unwrap();
             }
             run.promise(|it| *it = Some(ended));
             ended

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::Vault;
+use proposer_journal::internal::Vault;
 use proposer_raft::{MemberId, RaftBuilder, RaftOptions, Storage};
 use store_core::Read as _;
 

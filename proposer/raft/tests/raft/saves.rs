@@ -7,9 +7,10 @@ use std::sync::{Arc, RwLock};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, AnyProposer, Applied, CompactionLimit, Journal, JournalOptions, LogPosition,
-    Outcome, Peer, Proposal, Proposer as _, Replica, RestoreError, Term,
+    AbortReason, AnyProposer, Applied, CompactionLimit, LogPosition, Outcome, Peer, Proposal,
+    Proposer as _, Replica, RestoreError, Term,
 };
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, RaftBuilder, RaftOptions, Storage};
 use proposer_testing::on_a_disk_of;
 use serde::{Deserialize, Serialize, Serializer};

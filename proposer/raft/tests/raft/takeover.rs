@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use proposer::{Journal, JournalOptions, Term};
+use proposer::Term;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::testing::{TestCluster, TestMember};
 use proposer_raft::{Key, MemberId, Raft, RaftBuilder, RaftOptions, StartError, Storage};
 use store_core::{Changes, Followed, Position, Read as _, Snapshot, Store, Watch};

@@ -5,7 +5,7 @@ use std::hint::black_box;
 use std::sync::{Arc, Barrier, Mutex};
 use std::thread::{self, ThreadId};
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::RaftOptions;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use store_core::{Meta, Object, Read as _, Store, schema};
@@ -108,7 +108,7 @@ fn what_a_main_thread_can_write_is_replayed_saved_and_loaded() {
         );
         assert_eq!(cluster.member(TWO).store.view().len::<Row>(), 6);
     };
-    proposer::threads::builder("main")
+    proposer::internal::threads::builder("main")
         .stack_size(8 << 20)
         .spawn(work)
         .unwrap()

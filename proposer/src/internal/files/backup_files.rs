@@ -8,9 +8,9 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use crate::disk::backup_rotation::{PositionOf, Sealed, read_begin, rotate};
-use crate::disk::durable::{create_dir, is_part, write_and_name, write_and_place};
-use crate::disk::files::remove_if_found;
+use crate::internal::files::backup_rotation::{PositionOf, Sealed, read_begin, rotate};
+use crate::internal::files::basics::remove_if_found;
+use crate::internal::files::durable::{create_dir, is_part, write_and_name, write_and_place};
 use crate::{Epoch, Version};
 
 /// The stamp of a plain backup, and that of an encrypted one, begin with this.

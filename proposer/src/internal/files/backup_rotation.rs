@@ -9,10 +9,10 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::disk::durable::link_new;
-use crate::disk::files::{if_found, remove_if_found};
-use crate::disk::flush::{flush_dir, unless_refused};
-use crate::disk::state_dir::await_lock;
+use crate::internal::files::basics::lock_patiently;
+use crate::internal::files::basics::{if_found, remove_if_found};
+use crate::internal::files::durable::link_new;
+use crate::internal::files::flush::{flush_dir, unless_refused};
 use crate::{Epoch, Version};
 
 /// The first bytes of a plain backup, and those of an encrypted one.
@@ -87,7 +87,7 @@ pub(super) fn rotate(
     let dir = path.with_file_name(".");
     let turn = File::open(&dir);
     if let Ok(turn) = &turn {
-        let _ = await_lock(&dir, turn, File::try_lock);
+        let _ = lock_patiently(turn, File::try_lock);
     }
 
     let suffix = match read_begin(path, sealed)? {

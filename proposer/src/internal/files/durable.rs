@@ -8,10 +8,10 @@ use std::path::{self, Path, PathBuf};
 use std::process;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::disk::file_error::{FileResult as _, Operation};
-use crate::disk::files::remove_if_found;
-use crate::disk::flush::{flush_dir, flush_file, is_refusal, unless_refused};
-use crate::disk::vault::PART;
+use crate::internal::files::basics::PART;
+use crate::internal::files::basics::remove_if_found;
+use crate::internal::files::file_error::{FileResult as _, Operation};
+use crate::internal::files::flush::{flush_dir, flush_file, is_refusal, unless_refused};
 
 /// Creates a directory and its parents if they are missing. Makes the whole path durable, because another program or a killed process may
 /// have just created or moved a part of it.

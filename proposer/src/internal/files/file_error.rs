@@ -111,7 +111,7 @@ pub(crate) fn advice_at_start(error: &io::Error) -> &'static str {
 }
 
 /// Adds advice if the disk has not returned the content of an open file. That is how btrfs and ZFS report a wrong checksum.
-pub(crate) fn advise_if_unreadable(
+pub fn advise_if_unreadable(
     mut error: io::Error,
     path: Option<&Path>,
     advice: &'static str,
@@ -126,7 +126,7 @@ pub(crate) fn advise_if_unreadable(
 }
 
 /// Removes the path from an error, and returns it.
-pub(crate) fn take_path(error: &mut io::Error) -> Option<PathBuf> {
+pub fn take_path(error: &mut io::Error) -> Option<PathBuf> {
     described_mut(error)?.path.take()
 }
 

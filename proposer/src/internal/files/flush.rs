@@ -21,7 +21,12 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::disk::file_error::{FileResult as _, Operation};
+use crate::internal::files::file_error::{FileResult as _, Operation};
+
+/// A test can set this function, whose error then fails a flush.
+#[cfg(feature = "testing")]
+pub static BEFORE_FLUSH: std::sync::OnceLock<fn(&File) -> io::Result<()>> =
+    std::sync::OnceLock::new();
 
 /// Makes the content and the metadata of a file durable.
 ///
@@ -34,7 +39,7 @@ pub fn flush_file(file: &File) -> io::Result<()> {
 
 /// Like [`flush_file`], without the metadata that reads do not need.
 #[cfg_attr(feature = "testing", track_caller)]
-pub(crate) fn flush_data(file: &File) -> io::Result<()> {
+pub fn flush_data(file: &File) -> io::Result<()> {
     flush(file, File::sync_data)
 }
 
@@ -51,8 +56,8 @@ pub fn flush_dir(dir: &Path) -> io::Result<()> {
 /// An open directory. Flushing it needs no further descriptor, so open it before a change that cannot be undone.
 #[derive(Debug)]
 pub struct OpenDir {
-    pub(super) path: PathBuf,
-    pub(super) file: File,
+    pub path: PathBuf,
+    pub file: File,
 }
 
 impl OpenDir {
@@ -98,7 +103,7 @@ pub fn is_refusal(error: &io::Error) -> bool {
 }
 
 /// Ignores such an error. Users keep backups and exports in write-only directories, and on network file systems.
-pub(crate) fn unless_refused(error: io::Error) -> io::Result<()> {
+pub fn unless_refused(error: io::Error) -> io::Result<()> {
     if is_refusal(&error) {
         Ok(())
     } else {
@@ -108,8 +113,8 @@ pub(crate) fn unless_refused(error: io::Error) -> io::Result<()> {
 
 #[cfg_attr(feature = "testing", track_caller)]
 fn flush(file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
-    #[cfg(test)]
-    tests::before_flush(file)?;
+    #[cfg(feature = "testing")]
+    BEFORE_FLUSH.get().map_or(Ok(()), |check| check(file))?;
     #[cfg(feature = "testing")]
     if super::simulated::flush(file) {
         return Ok(());
@@ -118,13 +123,10 @@ fn flush(file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
 }
 
 /// Flushes a file and drops it from the kernel's cache, so that reads return what the disk has.
-pub(crate) fn evict(file: &File) -> io::Result<()> {
+pub fn evict(file: &File) -> io::Result<()> {
     // Not simulated: the kernel drops only clean pages.
     flush_file(file)?;
     #[cfg(target_os = "linux")]
     rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?;
     Ok(())
 }
-
-#[cfg(test)]
-pub(super) mod tests;

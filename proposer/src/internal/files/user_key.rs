@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 
-use crate::disk::durable::create_file;
 use crate::encryption::key::Key;
+use crate::internal::files::durable::create_file;
 
 impl Key {
     /// Writes the key to a new file that only its owner can read. The file is on disk when this returns.

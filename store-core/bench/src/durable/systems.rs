@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{mem, thread};
 
 use anyhow::{Result, bail};
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{Authority, MemberId, Raft};
 use rusqlite::Connection;
 use store_core::Store;

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand};
-use proposer::backup::{save_as, save_in};
+use proposer::internal::backup::{save_as, save_in};
 use proposer::{Epoch, Version};
 
 use crate::admin::client::{self, unanswered};

@@ -6,7 +6,7 @@ use std::io::{self, Read as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 
-use proposer::backup::{self, BEGIN_BYTES};
+use proposer::internal::backup::{self, BEGIN_BYTES};
 use proposer::{Epoch, Key, Version};
 
 use crate::Result;

@@ -9,8 +9,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use std::{fmt, thread};
 
+use proposer::internal::threads;
 use proposer::process::Process;
-use proposer::threads;
 use store_core::{Schema, Store};
 
 use crate::Result;

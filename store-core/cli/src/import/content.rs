@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use std::{iter, thread};
 
 use proposer::LogPosition;
-use proposer::ahead::Ahead;
+use proposer::internal::ahead::Ahead;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use store_core::Schema;

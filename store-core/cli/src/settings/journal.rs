@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::log::{StoppedDir, Vault, has_data, has_log};
-use proposer::{Journal, Key};
+use proposer::Key;
+use proposer_journal::Journal;
+use proposer_journal::internal::{StoppedDir, Vault, has_data, has_log};
 use store_core::internal::offline::{DroppedFields, dropped_from_first_backup, load_inspected};
 use store_core::{Changes, Schema, Store};
 

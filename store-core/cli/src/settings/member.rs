@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use proposer::Payload;
-use proposer::log::has_log;
+use proposer_journal::internal::has_log;
 use proposer_raft::{ClusterId, IdentityFiles, MemberId, Raft, RaftBuilder, Storage};
 
 use crate::Result;

@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::Path;
 
-use proposer::log::has_data;
+use proposer_journal::internal::has_data;
 
 use crate::Result;
 use crate::admin::client;

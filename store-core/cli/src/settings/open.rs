@@ -9,7 +9,8 @@ use std::task::Poll;
 use std::{env, fmt};
 
 use futures_channel::oneshot;
-use proposer::{Journal, threads};
+use proposer::internal::threads;
+use proposer_journal::Journal;
 use store_core::{Changes, Schema, Store};
 
 use crate::admin::{AdminServer, AdminSocket, with_settings};

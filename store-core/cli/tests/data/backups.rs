@@ -10,8 +10,9 @@ use std::sync::mpsc;
 use std::thread;
 
 use clap::{CommandFactory as _, Parser};
+use proposer::internal::backup;
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Epoch, Loopback, Version, backup};
+use proposer::{Epoch, Loopback, Version};
 use store_cli::{AdminCommand, AdminSocket};
 use store_core::{Store, check_backup};
 

@@ -6,8 +6,10 @@ use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::thread;
 
+use proposer::internal::backup;
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Epoch, Journal, JournalOptions, Key, Loopback, Version, backup};
+use proposer::{Epoch, Key, Loopback, Version};
+use proposer_journal::{Journal, JournalOptions};
 use store_cli::AdminSocket;
 use store_core::{BackupError, Store, check_backup};
 

@@ -8,9 +8,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use proposer::testing::power_loss::{Run, simulate};
+use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Journal, JournalOptions, Key, Loopback, StartError};
+use proposer::{Key, Loopback, StartError};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::RaftBuilder;
 use proposer_raft::testing::TestCluster;
 use proposer_testing::is_linux_or_skip;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_core::{Meta, Object, Store, schema};

@@ -5,8 +5,8 @@ use std::fs;
 use std::process::Command;
 
 use clap::Parser as _;
+use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::for_each_seed;
-use proposer::testing::power_loss::{Run, simulate};
 use proposer_testing::{Need, is_linux_or_skip, skip};
 use store_cli::DataCommand;
 use store_core::{Query, Read as _, TransactionError, UpdateError, Watch};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Value, json};
 use store_core::{Kind, Meta, Object, Read as _, Schema, Store, StoreOptions, Stowed, schema};

@@ -4,7 +4,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::{fs, io};
 
 use clap::{CommandFactory as _, Parser};
-use proposer::{Journal, JournalOptions, Key};
+use proposer::Key;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::testing::TestCluster;
 use store_cli::DataCommand;
 use store_core::{Store, check_backup};

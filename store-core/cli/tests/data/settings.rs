@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use clap::{CommandFactory as _, Parser};
-use proposer::{JournalOptions, Key, MemberId, Proposer as _, StartError};
+use proposer::{Key, MemberId, Proposer as _, StartError};
+use proposer_journal::JournalOptions;
 use proposer_raft::{InProcess, Raft};
 use proposer_testing::in_own_process;
 use store_cli::{InitCommand, OpenStore, ServiceCommand, StoreCommand, StoreSettings};

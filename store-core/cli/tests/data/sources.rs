@@ -3,9 +3,10 @@
 use std::fs;
 use std::sync::Arc;
 
+use proposer::Key;
+use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::for_each_seed;
-use proposer::testing::power_loss::{Run, simulate};
-use proposer::{Journal, JournalOptions, Key};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::testing::TestCluster;
 use proposer_testing::is_linux_or_skip;
 use serde::{Deserialize, Serialize};
@@ -242,7 +243,7 @@ fn after_a_power_loss_the_export_of_a_journal_is_what_a_start_reads() {
     let site = Site::new();
     let program = |run: &mut Run<()>| {
         let dir = run.dir.join("data");
-        let read = proposer::log::has_log(&dir)
+        let read = proposer_journal::internal::has_log(&dir)
             .then(|| objects(site.run::<Tables>(&format!("export {}", dir.display()))));
         let journal = Arc::new(
             Journal::open_or_create(

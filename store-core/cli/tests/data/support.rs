@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Parser as _;
-use proposer::{Journal, JournalOptions, Loopback};
+use proposer::Loopback;
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_cli::DataCommand;
 use store_core::{Meta, Object, Schema, Store, schema};

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use jiff::{Timestamp, ZonedDateTime};
-use proposer::{Journal, JournalOptions, StartError};
+use proposer::StartError;
+use proposer_journal::{Journal, JournalOptions};
 use proposer_testing::in_own_process;
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Schema, Store, schema};

@@ -3,7 +3,7 @@
 use std::assert_matches;
 use std::time::{Duration, SystemTime};
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, ReferenceError, Store, StoreOptions, Watch, schema};
 use store_service::{expire, expire_with_grace};

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
 
 use proposer::{
-    Change, HistoryError, Journal, JournalOptions, Loopback, Payload as _, Proposal, Proposer,
-    Rejected, Replica, StartError,
+    Change, HistoryError, Loopback, Payload as _, Proposal, Proposer, Rejected, Replica, StartError,
 };
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
     AbortReason, Changes, EachError, FailedItem, ItemError, Meta, Object, Query, Read as _, Schema,

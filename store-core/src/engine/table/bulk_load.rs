@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::{iter, thread};
 
-use proposer::ahead::Ahead;
+use proposer::internal::ahead::Ahead;
 
 use crate::engine::btree::sorted_keys::{SortedKeys, temporary_array};
 use crate::engine::memory::{TableVersion, Tree};

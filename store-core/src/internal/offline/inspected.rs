@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::{io, mem};
 
-use proposer::erased::{self, Decode, PayloadType};
+use proposer::internal::erased::{self, Decode, PayloadType};
 use proposer::{
     AbortReason, Applied, DecodeError, LogPosition, Outcome, Payload, Peer, Proposal, Proposer,
     Replica, RestoreError, StartError, Term,

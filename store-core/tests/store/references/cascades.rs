@@ -112,7 +112,7 @@ fn a_long_chain_and_a_long_cycle_need_no_stack() {
             store.update(|tx| tx.delete::<Machine>(&0)).unwrap();
             store
         };
-        let thread = proposer::threads::builder("small")
+        let thread = proposer::internal::threads::builder("small")
             .stack_size(96 << 10)
             .spawn(delete);
         assert!(thread.unwrap().join().unwrap().view().is_empty::<Machine>());

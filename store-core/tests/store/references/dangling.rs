@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use proposer::{Follower, Journal, JournalOptions, Loopback};
+use proposer::{Follower, Loopback};
+use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{Changes, CreateError, Meta, Object, Read as _, Schema, Store, Watch, schema};
 

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use proposer::{Journal, JournalOptions, StartError};
+use proposer::StartError;
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Kind, Meta, Query, Read as _, Schema, Store};
 
 pub(crate) type Durable<S> = Store<S>;

@@ -2,7 +2,8 @@
 
 use std::sync::{Arc, Weak};
 
-use proposer::{Journal, JournalOptions, Loopback, LoopbackOptions, Proposer};
+use proposer::{Loopback, LoopbackOptions, Proposer};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Changes, Store, StoreOptions, Watch};
 
 use crate::reports::row::{Rows, delete, row};

@@ -3,7 +3,8 @@
 use std::assert_matches;
 use std::thread;
 
-use proposer::{HistoryError, Journal, JournalOptions, Loopback};
+use proposer::{HistoryError, Loopback};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{NoBatch, Store, StoreOptions, Version, Watch};
 
 use crate::reports::row::{BY_GROUP, Rows, create, delete, row, store};

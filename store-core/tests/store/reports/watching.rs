@@ -4,7 +4,7 @@ use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Change, Event, NoBatch, Query, Read as _, Store, Watch, WatchEnd};
 
 use crate::reports::row::{BY_GROUP, Row, Rows, create, delete, row, store};

@@ -5,10 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{
-    Applied, Incarnation, Journal, JournalOptions, Payload as _, Proposal, ProposalId,
-    Proposer as _,
-};
+use proposer::{Applied, Incarnation, Payload as _, Proposal, ProposalId, Proposer as _};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Changes, Kind, Query, Read as _, Store, WriteError, WriteTx};
 
 use crate::awkward::{Cause, Job, Note, Tables, Value};

@@ -8,7 +8,8 @@ use crate::support::{
     with_task,
 };
 use proposer::testing::Minimal;
-use proposer::{AbortReason, Fault, Faulty, Follower, Journal, JournalOptions, Loopback, Plan};
+use proposer::{AbortReason, Fault, Faulty, Follower, Loopback, Plan};
+use proposer_journal::{Journal, JournalOptions};
 use store_core::{Read as _, Store, StoreOptions, Watch};
 use store_objects::wire::restart_policy::RestartCondition;
 use store_objects::wire::{Service, Task, TaskState};

@@ -13,7 +13,8 @@ use crate::workspace;
 /// Begins the comment above a flush that has another purpose than the rule of the simulations.
 const EXPLAINED: &str = "// Not simulated: ";
 /// The directories with flushes, and the test programs that must notice their absence. The first match counts.
-const PROGRAMS: [(&str, &str); 4] = [
+const PROGRAMS: [(&str, &str); 5] = [
+    ("proposer/journal/", "--test log"),
     ("proposer/src/", "--test log"),
     ("proposer/raft/", "--test raft"),
     ("store-core/cli/", "--test data"),

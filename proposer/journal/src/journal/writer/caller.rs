@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 use crate::journal::JournalState;
 use crate::journal::commands::Group;
 use crate::journal::writer::{SharedWriter, Writer, apply_unlocked};
-use crate::sync::lock;
+use proposer::internal::lock;
 
 thread_local! {
     /// The journal for which this thread has offered to commit. Null once that journal has accepted the offer.

@@ -14,12 +14,12 @@
 use std::io;
 use std::mem;
 
-use crate::erased::Proposal;
 use crate::journal::Intake;
 use crate::journal::applier::ApplierCommand;
 use crate::journal::commands::{Command, Group};
 use crate::journal::writer::Writer;
-use crate::sync::lock;
+use proposer::internal::erased::Proposal;
+use proposer::internal::lock;
 
 /// The state is not saved for less log than this, even if the disk is nearly full. The log writes as many zeros ahead.
 const SAVE_BYTES_MIN: u64 = 64 << 10;

@@ -11,12 +11,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, Journal, JournalOptions, Key, LogPosition, Outcome, Peer, Proposal,
-    ProposalId, Proposer, Replica, RestoreError, StartError, Term, Version,
+    AbortReason, Applied, Key, LogPosition, Outcome, Peer, Proposal, ProposalId, Proposer, Replica,
+    RestoreError, StartError, Term, Version,
 };
+use proposer_journal::{Journal, JournalOptions};
 
-/// How long to wait for something that must happen: far longer than anything takes on a slow machine.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
+pub(crate) use crate::hooked::{Hooked, PATIENCE};
 
 /// Size of a test payload in bytes.
 pub(crate) const PAYLOAD: usize = 40;
@@ -170,70 +170,5 @@ impl Paused {
 
     pub(crate) fn resume(&self) {
         self.gate.send(()).unwrap();
-    }
-}
-
-/// A recorder with callbacks, which can also change the result of a call.
-pub(crate) struct Hooked {
-    pub(crate) recorder: Arc<Recorder>,
-    pub(crate) on_lead: Box<dyn Fn() + Send + Sync>,
-    pub(crate) on_apply: Box<dyn Fn(ProposalId) -> Option<Applied> + Send + Sync>,
-    pub(crate) on_save: Box<dyn Fn() -> io::Result<()> + Send + Sync>,
-    /// Maximum number of proposals that it applies from a group.
-    pub(crate) group_max: usize,
-}
-
-impl Hooked {
-    pub(crate) fn new(recorder: &Arc<Recorder>) -> Self {
-        Self {
-            recorder: Arc::clone(recorder),
-            on_lead: Box::new(|| ()),
-            on_apply: Box::new(|_| None),
-            on_save: Box::new(|| Ok(())),
-            group_max: usize::MAX,
-        }
-    }
-}
-
-impl Replica<Blob> for Hooked {
-    fn apply(&self, proposal: Proposal<Blob>) -> Applied {
-        let answer = (self.on_apply)(proposal.id);
-        answer.unwrap_or_else(|| self.recorder.apply(proposal))
-    }
-
-    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal<Blob>>) -> Applied {
-        let mut applied = group.take(self.group_max).map(|one| self.apply(one));
-        let refused = applied.find(|one| *one != Applied::Accepted);
-        refused.unwrap_or(Applied::Accepted)
-    }
-
-    fn settle(&self, outcome: Outcome) {
-        self.recorder.settle(outcome);
-    }
-
-    fn lead(&self, term: Term) {
-        self.recorder.lead(term);
-        (self.on_lead)();
-    }
-
-    fn follow(&self, leader: Option<Peer>) {
-        self.recorder.follow(leader);
-    }
-
-    fn end(&self, reason: AbortReason) {
-        self.recorder.end(reason);
-    }
-
-    fn log_position(&self) -> LogPosition {
-        self.recorder.log_position()
-    }
-
-    fn save(&self, out: &mut dyn Write) -> io::Result<LogPosition> {
-        (self.on_save)()?;
-        self.recorder.save(out)
-    }
-
-    fn restore(&self, from: &mut dyn Read) -> Result<LogPosition, RestoreError> {
-        self.recorder.restore(from)
     }
 }

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use proposer::log::{failed, has_log};
 use proposer::{MemberId, Payload, StartError};
+use proposer_journal::internal::{failed, has_log};
 
 use super::{RaftBuilder, Settings, invalid, invalid_list};
 use crate::raft::Raft;

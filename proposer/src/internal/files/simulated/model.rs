@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::sync::Arc;
 
-use crate::disk::torn::SECTOR;
+use crate::internal::files::basics::SECTOR;
 use crate::testing::Random;
 
 /// Identifies a file or a directory, whatever its name is.

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use proposer::{Journal, JournalOptions};
+use proposer_journal::{Journal, JournalOptions};
 use proposer_postgres::Database;
 use proposer_raft::{MemberId, Raft};
 use store_core::{AbortReason, Query, Read as _, Store, TransactionError, Version, Watch, WriteTx};

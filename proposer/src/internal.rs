@@ -1,0 +1,21 @@
+//! What our other crates need. It may change in any release.
+
+pub mod ahead;
+pub mod backup;
+mod budget;
+pub mod erased;
+#[cfg(unix)]
+pub mod files;
+pub mod limits;
+pub mod pem;
+pub mod saved_header;
+pub mod threads;
+
+pub use budget::DiskBudget;
+#[cfg(all(unix, feature = "testing"))]
+pub use files::simulated as power_loss;
+
+pub use crate::advice::SALVAGE_ADVICE;
+pub use crate::calling_thread::{CallGuard, CallingThread};
+pub use crate::encryption::cipher;
+pub use crate::sync::lock;

@@ -48,7 +48,7 @@
 //!
 //! - `docs/formats.md`
 //! - `docs/recovery.md`
-//! - `proposer/raft/examples/three_members/main.rs`
+//! - `store-core/statehouse/examples/three_members/main.rs`
 //! - `store-core/guides/changing_a_table.md`
 //! - `store-core/service/guides/operator.md`
 //! - `store-core/statehouse/README.md`

@@ -7,7 +7,7 @@ const EXCERPTS: &[(&str, &str)] = &[
     ("proposer/raft/guides/job_queue.md", JOB_QUEUE),
     (
         "proposer/raft/guides/three_members.md",
-        "proposer/raft/examples/three_members/main.rs",
+        "store-core/statehouse/examples/three_members/main.rs",
     ),
     ("controlapi/core/guides/embedded.md", EMBEDDED),
     ("store-core/service/guides/operator.md", OPERATOR),
@@ -21,17 +21,17 @@ const EXCERPTS: &[(&str, &str)] = &[
     ),
     (
         "store-core/guides/from_sql.md",
-        "proposer/postgres/tests/postgres/archive.rs",
+        "store-core/system-tests/tests/postgres/archive.rs",
     ),
 ];
 const EMBEDDED: &str = "controlapi/core/examples/embedded/";
-const JOB_QUEUE: &str = "proposer/raft/examples/job_queue/";
+const JOB_QUEUE: &str = "store-core/statehouse/examples/job_queue/";
 const OPERATOR: &str = "store-core/service/examples/operator/operator.rs";
 
 /// Programs that promise to be short: the file or directory, and the maximum number of lines that are no blanks, comments or tests.
 const SHORT: &[(&str, usize)] = &[
     ("store-core/examples/own_tables.rs", 45),
-    ("proposer/raft/examples/three_members/main.rs", 220),
+    ("store-core/statehouse/examples/three_members/main.rs", 220),
     ("store-core/examples/own_control_plane.rs", 100),
     (JOB_QUEUE, 350),
     (OPERATOR, 170),

@@ -1,10 +1,10 @@
 //! The example `operator` of `store-service` under faults: an election causes no write and loses no work, and no machine runs twice.
 
-#[path = "../../../../store-core/service/examples/operator/checks.rs"]
+#[path = "../../../service/examples/operator/checks.rs"]
 mod checks;
-#[path = "../../../../store-core/service/examples/operator/hypervisor.rs"]
+#[path = "../../../service/examples/operator/hypervisor.rs"]
 mod hypervisor;
-#[path = "../../../../store-core/service/examples/operator/operator.rs"]
+#[path = "../../../service/examples/operator/operator.rs"]
 mod operator;
 
 use std::time::Instant;

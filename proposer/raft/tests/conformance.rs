@@ -3,10 +3,11 @@
 use std::assert_matches;
 use std::cell::Cell;
 use std::fs;
+use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
-use crate::support::until;
 use proposer::testing::{self, Blob, End, Recorder, Replicas};
 use proposer::{AbortReason, CompactionLimit, Proposer, Replica};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
@@ -19,6 +20,14 @@ fn member(storage: Storage, options: RaftOptions) -> Raft<Blob> {
         .options(options)
         .bootstrap()
         .unwrap()
+}
+
+fn await_file(path: &Path) {
+    let deadline = Instant::now() + Duration::from_mins(1);
+    while !path.exists() {
+        assert!(Instant::now() < deadline, "{} is missing", path.display());
+        sleep(Duration::from_millis(5));
+    }
 }
 
 #[test]
@@ -111,9 +120,7 @@ fn a_saved_state_changes_no_limits() {
     assert_matches!(refused, AbortReason::TooLarge { .. });
     let id = recorder.submit(&first, Blob::new(1, 40)).unwrap();
     recorder.wait(id);
-    until("a saved state", || {
-        dir.path().join("states/state").exists().then_some(())
-    });
+    await_file(&dir.path().join("states/state"));
     drop(first);
     let (second, recorder) = start();
     let refused = recorder.submit(&second, Blob::new(2, 101)).unwrap_err();
@@ -142,8 +149,6 @@ fn a_state_that_cannot_be_saved_is_saved_later() {
     }
     let compacted = member.compact_now();
     fs::rename(&elsewhere, &states).unwrap();
-    until("a saved state", || {
-        states.join("state").exists().then_some(())
-    });
+    await_file(&states.join("state"));
     compacted.wait().unwrap();
 }

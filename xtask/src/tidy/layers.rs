@@ -52,6 +52,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("store-objects", &["proposer", "watch-queue", "store-core"]),
     ("store-misuse", &[]),
+    ("store-system-tests", &[]),
     ("control-rpc", &["store-objects"]),
     ("store-specs", &["store-core", "store-objects"]),
     (
@@ -183,15 +184,23 @@ const IN_TESTS: &[(&str, &[&str])] = &[
     ("orchestrator", &["proposer-journal"]),
     (
         "proposer-raft",
+        &["proposer-testing", "store-core", "store-service"],
+    ),
+    ("proposer-postgres", &["proposer-testing"]),
+    (
+        "store-system-tests",
         &[
+            "proposer",
+            "proposer-journal",
+            "proposer-postgres",
+            "proposer-raft",
             "proposer-testing",
             "statehouse",
             "store-core",
-            "store-service",
             "store-inspect",
+            "store-service",
         ],
     ),
-    ("proposer-postgres", &["proposer-testing", "statehouse"]),
     ("store-service", &["proposer-journal", "statehouse"]),
     (
         "store-misuse",

@@ -1,4 +1,7 @@
 //! The suites of `proposer::testing`, with a direct connection and behind a pooler.
+#![cfg(unix)]
+
+mod site;
 
 use std::cell::Cell;
 
@@ -7,7 +10,7 @@ use proposer::{CompactionLimit, Key};
 use proposer_postgres::{Database, Postgres};
 use proposer_testing::{Flow, Proxy};
 
-use crate::support::{PASSWORD, Site, calm, hasty, site};
+use crate::site::{PASSWORD, Site, calm, hasty, site};
 
 /// Returns a function that creates the tables, and opens them from then on.
 fn reopening(database: Database) -> impl Fn() -> Postgres<Blob> {

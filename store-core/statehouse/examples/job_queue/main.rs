@@ -1,6 +1,6 @@
 //! A job queue for many tenants, on three members in this process. This file is a client that tries it out.
 //!
-//! `cargo run -p proposer-raft --example job_queue -- [JOBS]` starts it. `JOBS` is the number of jobs of the large tenant.
+//! `cargo run -p statehouse --example job_queue -- [JOBS]` starts it. `JOBS` is the number of jobs of the large tenant.
 
 mod queue;
 mod service;

@@ -1,6 +1,6 @@
 //! A lock service with a registry, on three machines.
 //!
-//! `cargo run -p proposer-raft --example three_members` plays a whole cluster on this machine: see `play.rs`.
+//! `cargo run -p statehouse --example three_members` plays a whole cluster on this machine: see `play.rs`.
 
 mod play;
 

@@ -5,7 +5,6 @@ mod advice;
 mod archive;
 mod callers;
 mod checkpoints;
-mod conformance;
 mod copies;
 mod faults;
 mod fence;
@@ -21,5 +20,7 @@ mod releases;
 mod repair;
 mod service;
 mod setup;
+#[path = "../../../../proposer/postgres/tests/conformance/site.rs"]
+mod site;
 mod slow_limits;
 mod support;

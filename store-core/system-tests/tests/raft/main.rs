@@ -8,7 +8,6 @@ mod backups;
 mod catch_up_calls;
 mod cluster;
 mod commands;
-mod conformance;
 mod costs;
 mod damage;
 mod descriptors;

@@ -1,17 +1,10 @@
-//! [Differences]: crate#in-the-repository
-//! [Operating]: crate#in-the-repository
-//! [Recovery]: crate#in-the-repository
-//! [Upgrades]: crate#in-the-repository
-//! [`CaService`]: CaService
-//! [`ControlService`]: ControlService
-//! [`HealthService`]: HealthService
-//! [`NodeCaService`]: NodeCaService
-//! [`WatchService`]: WatchService
-//! [`control_core`]: control_core
-//! [`control_rpc::defaults`]: control_rpc::defaults
-//! [`control_rpc`]: control_rpc
-//! [`server::serve`]: server::serve
-//! [`validate`]: validate
+//! [guide]: crate#in-the-repository
+//! [`CLUSTER_NAME`]: CLUSTER_NAME
+//! [`Code`]: Code
+//! [`Control`]: Control
+//! [`Manager`]: Manager
+//! [`Refusal::code`]: Refusal::code
+//! [`Refusal`]: Refusal
 //!
 #![doc = include_str!("../README.md")]
 //!
@@ -19,36 +12,75 @@
 //!
 //! The reference of this crate lacks these files, which the repository has:
 //!
-//! - `docs/differences.md`
-//! - `docs/operating.md`
-//! - `docs/recovery.md`
-//! - `docs/upgrades.md`
+//! - `controlapi/guides/embedded.md`
 
-pub mod server;
+mod refusal;
 
-mod program;
+mod manager;
 
-/// The entry points of the program `stated`. They may change in any release.
+mod runtime;
+
+mod public;
+
+mod list;
+
+mod write;
+
+mod any_store;
+
+mod control;
+
+#[cfg(feature = "authority")]
+mod authority;
+
+#[cfg(any(test, not(feature = "authority")))]
+mod no_authority;
+#[cfg(not(feature = "authority"))]
+use no_authority as authority;
+
+mod cluster;
+
+mod roles;
+
+mod orphans;
+
+mod revocations;
+
+mod access;
+
+mod removal;
+
+mod handlers;
+
+/// What the crates of `stated` share with the handlers. It is internal, and promises nothing.
 #[doc(hidden)]
-pub mod internal {
-    pub use crate::program::error::RunError;
-    pub use crate::program::run::run;
-    pub use crate::program::settings::Settings;
+pub mod plumbing {
+    pub use crate::access::keep_access;
+    #[cfg(feature = "authority")]
+    pub use crate::authority::uses_root_of;
+    pub use crate::cluster::{MANAGERS, UNSEEN, cluster_object, new_key};
+    pub use crate::control::require_state;
+    pub use crate::handlers::configure;
+    pub use crate::orphans::{orphan, write_while_room};
+    pub use crate::public::{Public, object as public_object};
+    pub use crate::refusal::TOO_LARGE;
+    #[cfg(feature = "grpc")]
+    pub use crate::refusal::status::{
+        demoted_in, is_of_other_cluster, is_removal_of, is_without_leader, unreadable,
+    };
+    pub use crate::refusal::text::{TEXT_BYTES_MAX, shortened};
+    pub use crate::removal::remove_node;
+    pub use crate::revocations::{
+        RECORD_PREFIX, forget as forget_records, has_records, is_revoked, list as list_records,
+    };
+    pub use crate::roles::{is_demoted, is_to_be_worker};
+    pub use crate::runtime::{Runtime, Value, Work};
 }
 
-#[doc(inline)]
-pub use control_core::{CLUSTER_NAME, DOMAIN, NodeRefusal, Refusal, RoleProblem, WatchEnded};
-#[doc(inline)]
-pub use control_rules as validate;
-#[doc(inline)]
-pub use controlapi_manager::bootstrap::{BootstrapError, INGRESS_NAME, bootstrap};
-#[doc(inline)]
-pub use controlapi_manager::shutdown::{Shutdown, ShutdownTrigger, channel as shutdown};
-#[doc(inline)]
-pub use controlapi_services::ca::{CaService, NodeCaService};
-#[doc(inline)]
-pub use controlapi_services::control::ControlService;
-#[doc(inline)]
-pub use controlapi_services::health::HealthService;
-#[doc(inline)]
-pub use controlapi_services::watch::{TRANSACTIONS_BEHIND_MAX, WatchService};
+pub use cluster::CLUSTER_NAME;
+pub use control::Control;
+pub use control_rules::Invalid;
+pub use manager::{BoxFuture, Manager};
+#[cfg(feature = "grpc")]
+pub use refusal::status::DOMAIN;
+pub use refusal::{Code, NodeRefusal, Refusal, RoleProblem, WatchEnded};

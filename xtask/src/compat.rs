@@ -1,7 +1,7 @@
 //! `cargo xtask ci compat` checks that what the documentation of the last release shows still exists, unless the changelog says how to
 //! upgrade.
 //!
-//! Stored data is not checked here: `controlapi/tests/server/released` opens it.
+//! Stored data is not checked here: `controlapi/stated/tests/server/released` opens it.
 
 mod last_release;
 mod names;

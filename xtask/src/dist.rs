@@ -1,7 +1,7 @@
 //! `cargo xtask dist`: builds the programs for publishing, and packs them as a tarball and as a Debian package.
 //!
 //! The same programs and the same commit give the same archives, byte for byte. The files that are not generated are in
-//! `controlapi/package`.
+//! `controlapi/stated/package`.
 
 mod contents;
 mod debian;

@@ -16,7 +16,7 @@ use crate::workspace::{Metadata, root};
 use crate::{ci, dist, verify};
 
 const CHANGELOG: &str = "CHANGELOG.md";
-const ARCHIVES: &str = "controlapi/tests/fixtures/releases";
+const ARCHIVES: &str = "controlapi/stated/tests/fixtures/releases";
 
 /// Runs the checks, and then makes the release.
 ///
@@ -110,7 +110,7 @@ fn record_data(version: Version) -> Result<()> {
     let staging = tempfile::tempdir()?;
     let name = format!("release-{version}");
     let fixtures = staging.path().join(&name);
-    CommandLine::parse("bash controlapi/tests/server/released/record.sh")?
+    CommandLine::parse("bash controlapi/stated/tests/server/released/record.sh")?
         .paths([&binaries, &fixtures])
         .run()?;
     let tests = CommandLine::parse("cargo test --workspace --test server")?;

@@ -221,7 +221,7 @@ impl Certificate {
 mod tests {
     use super::*;
 
-    const ROOT: &[u8] = include_bytes!("../../tests/fixtures/root.pem");
+    const ROOT: &[u8] = include_bytes!("../../stated/tests/fixtures/root.pem");
 
     /// As printed by `openssl x509 -enddate`.
     const ROOT_END: &str = "2046-11-19T15:28:45Z";

@@ -146,15 +146,15 @@ mod tests {
     use super::*;
 
     /// Roots and their keys, written by `openssl` in all supported formats.
-    const RSA_ROOT: &[u8] = include_bytes!("../../tests/fixtures/roots/rsa_root.pem");
+    const RSA_ROOT: &[u8] = include_bytes!("../../stated/tests/fixtures/roots/rsa_root.pem");
     const RSA_KEYS: [&[u8]; 2] = [
-        include_bytes!("../../tests/fixtures/roots/rsa_pkcs8.key.pem"),
-        include_bytes!("../../tests/fixtures/roots/rsa_pkcs1.key.pem"),
+        include_bytes!("../../stated/tests/fixtures/roots/rsa_pkcs8.key.pem"),
+        include_bytes!("../../stated/tests/fixtures/roots/rsa_pkcs1.key.pem"),
     ];
-    const P384_ROOT: &[u8] = include_bytes!("../../tests/fixtures/roots/p384_root.pem");
+    const P384_ROOT: &[u8] = include_bytes!("../../stated/tests/fixtures/roots/p384_root.pem");
     const P384_KEYS: [&[u8]; 2] = [
-        include_bytes!("../../tests/fixtures/roots/p384_pkcs8.key.pem"),
-        include_bytes!("../../tests/fixtures/roots/p384_sec1.key.pem"),
+        include_bytes!("../../stated/tests/fixtures/roots/p384_pkcs8.key.pem"),
+        include_bytes!("../../stated/tests/fixtures/roots/p384_sec1.key.pem"),
     ];
 
     fn root(text: &[u8]) -> Certificate {

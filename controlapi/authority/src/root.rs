@@ -253,12 +253,12 @@ mod tests {
         };
         let file = |certificate: &[u8], key: &[u8]| (certificate.to_vec(), key.to_vec());
         let rsa = file(
-            include_bytes!("../../tests/fixtures/roots/rsa_root.pem"),
-            include_bytes!("../../tests/fixtures/roots/rsa_pkcs1.key.pem"),
+            include_bytes!("../../stated/tests/fixtures/roots/rsa_root.pem"),
+            include_bytes!("../../stated/tests/fixtures/roots/rsa_pkcs1.key.pem"),
         );
         let p384 = file(
-            include_bytes!("../../tests/fixtures/roots/p384_root.pem"),
-            include_bytes!("../../tests/fixtures/roots/p384_sec1.key.pem"),
+            include_bytes!("../../stated/tests/fixtures/roots/p384_root.pem"),
+            include_bytes!("../../stated/tests/fixtures/roots/p384_sec1.key.pem"),
         );
         let roots = [new(), new(), rsa, p384];
         for (ca_cert, ca_key) in &roots {

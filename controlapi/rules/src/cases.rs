@@ -11,8 +11,8 @@ use store_objects::wire::{
 use crate::*;
 
 const CASES: [&str; 2] = [
-    include_str!("../../core/tests/fixtures/control-api-cases.tsv"),
-    include_str!("../../core/tests/fixtures/control-api-cases-2.tsv"),
+    include_str!("../../tests/fixtures/control-api-cases.tsv"),
+    include_str!("../../tests/fixtures/control-api-cases-2.tsv"),
 ];
 
 /// Prefixes of errors that depend on stored objects or on certificates, which the rules do not check.

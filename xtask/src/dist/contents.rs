@@ -69,7 +69,7 @@ impl Contents<'_> {
             &source("stated.toml")?.replace("/usr/", usr),
         )?;
         // Not below `share/doc`, which small systems leave out.
-        CommandLine::parse("cp -R controlapi/package/docker-sock")?
+        CommandLine::parse("cp -R controlapi/stated/package/docker-sock")?
             .paths([directory.join("share/statehouse")])
             .output()?;
         put("share/doc/statehouse/LICENSE-DEPENDENCIES", &self.licences)?;
@@ -116,9 +116,9 @@ impl Contents<'_> {
     }
 }
 
-/// Returns the text of a file in `controlapi/package`.
+/// Returns the text of a file in `controlapi/stated/package`.
 pub(super) fn source(name: &str) -> Result<String> {
-    let path = root().join("controlapi/package").join(name);
+    let path = root().join("controlapi/stated/package").join(name);
     fs::read_to_string(&path).with_context(|| format!("failed to read {}", path.display()))
 }
 

@@ -9,7 +9,7 @@ const EXCERPTS: &[(&str, &str)] = &[
         "proposer/raft/guides/three_members.md",
         "store-core/statehouse/examples/three_members/main.rs",
     ),
-    ("controlapi/core/guides/embedded.md", EMBEDDED),
+    ("controlapi/guides/embedded.md", EMBEDDED),
     ("store-core/service/guides/operator.md", OPERATOR),
     (
         "store-core/statehouse/README.md",
@@ -24,7 +24,7 @@ const EXCERPTS: &[(&str, &str)] = &[
         "store-core/system-tests/tests/postgres/archive.rs",
     ),
 ];
-const EMBEDDED: &str = "controlapi/core/examples/embedded/";
+const EMBEDDED: &str = "controlapi/examples/embedded/";
 const JOB_QUEUE: &str = "store-core/statehouse/examples/job_queue/";
 const OPERATOR: &str = "store-core/service/examples/operator/operator.rs";
 

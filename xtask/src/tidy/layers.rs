@@ -461,7 +461,7 @@ pub(super) fn facade(tree: &Tree) -> Vec<Finding> {
             rule: "layer-facade",
             at: facade.manifest(),
             problem: format!("{FACADE} -> {path}, but not even its tests may need the server"),
-            fix: "remove the dependency; a test that needs the server belongs in controlapi/tests/server".to_owned(),
+            fix: "remove the dependency; a test that needs the server belongs in controlapi/stated/tests/server".to_owned(),
         })
         .collect()
 }

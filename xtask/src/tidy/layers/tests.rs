@@ -164,24 +164,24 @@ fn an_indirect_dependency_on_a_restricted_package_is_found() {
 fn anyhow_in_the_library_of_a_binary_package_is_found() {
     let code = "//! X.\nuse anyhow::Result;\n";
     let mut mixed = tree(&[("controlapi", &[])])
-        .with("controlapi/src/lib.rs", "//! See `anyhow::Error`.\n")
-        .with("controlapi/src/server.rs", code)
-        .with("controlapi/src/bin/stated.rs", code)
-        .with("controlapi/src/bin/other.rs", code)
-        .with("controlapi/src/bin/statectl/main.rs", code)
-        .with("controlapi/src/bin/statectl/output.rs", code)
-        .with("controlapi/tests/smoke.rs", code);
+        .with("controlapi/stated/src/lib.rs", "//! See `anyhow::Error`.\n")
+        .with("controlapi/stated/src/server.rs", code)
+        .with("controlapi/stated/src/bin/stated.rs", code)
+        .with("controlapi/stated/src/bin/other.rs", code)
+        .with("controlapi/stated/src/bin/statectl/main.rs", code)
+        .with("controlapi/stated/src/bin/statectl/output.rs", code)
+        .with("controlapi/stated/tests/smoke.rs", code);
     let targets = &mut mixed.metadata.packages[0].targets;
-    targets.push(Target::new("lib", "controlapi/src/lib.rs"));
-    targets.push(Target::new("bin", "controlapi/src/bin/stated.rs"));
-    targets.push(Target::new("bin", "controlapi/src/bin/statectl/main.rs"));
+    targets.push(Target::new("lib", "controlapi/stated/src/lib.rs"));
+    targets.push(Target::new("bin", "controlapi/stated/src/bin/stated.rs"));
+    targets.push(Target::new("bin", "controlapi/stated/src/bin/statectl/main.rs"));
     let found: Vec<_> = anyhow_in_binaries(&mixed)
         .into_iter()
         .map(|f| f.at)
         .collect();
     assert_eq!(
         found,
-        ["controlapi/src/bin/other.rs", "controlapi/src/server.rs"]
+        ["controlapi/stated/src/bin/other.rs", "controlapi/stated/src/server.rs"]
     );
 }
 

@@ -239,7 +239,7 @@ mod tests {
     #[test]
     fn a_recorded_revocation_is_in_force_until_its_expiry() {
         let node = "b3fych5kysk5dytm1ufp9xghj";
-        let recorded = include_str!("../../tests/fixtures/revocation-1.json");
+        let recorded = include_str!("../stated/tests/fixtures/revocation-1.json");
         let record: Extension = serde_json::from_str(recorded).unwrap();
         let store = Store::<Orchestration>::new(Loopback::new()).unwrap();
         store.update(|tx| tx.create(record.clone())).unwrap();

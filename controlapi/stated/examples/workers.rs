@@ -1,5 +1,5 @@
 //! Simulated workers: they join a cluster, stay connected, and pretend to run their tasks.
-//! `controlapi/testing/src/worker.rs` shows what a worker does.
+//! `controlapi/stated/testing/src/worker.rs` shows what a worker does.
 //!
 //! ```sh
 //! stated --listen-remote 127.0.0.1:2377

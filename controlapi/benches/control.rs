@@ -1,14 +1,14 @@
 //! Measures the cost of requests in the handlers alone, with a log in memory: no transport, no disk.
 //!
 //! `create/memory` creates a service with two labels and an image. Its parameter is the number of concurrent clients, each on a thread of
-//! its own. `cargo xtask bench control-core`
+//! its own. `cargo xtask bench controlapi`
 
 use std::hint::black_box;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use control_core::Control;
+use controlapi::Control;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use pollster::block_on;
 use proposer::Loopback;

@@ -4,7 +4,7 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     if std::env::var_os("CARGO_CFG_UNIX").is_none() {
         println!(
-            "cargo::error=`stated`, `statectl` and `control-rpc` need Unix. On Windows, build in WSL."
+            "cargo::error=`stated`, `statectl` and `controlapi-rpc` need Unix. On Windows, build in WSL."
         );
     }
 }

@@ -1,6 +1,6 @@
 //! What the handlers need of certificates. Without the feature `authority`, `no_authority.rs` takes the place of this file.
 
-use control_authority::{Certificate, Issuer, Root, RootError, evaluated, join_token};
+use controlapi_authority::{Certificate, Issuer, Root, RootError, evaluated, join_token};
 use prost_types::Timestamp;
 use store_objects::wire::{CaConfig, Cluster, KeyRotation, Node, RootCa};
 

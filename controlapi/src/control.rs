@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::Context;
 use std::time::SystemTime;
 
-use control_rules::{Steps, request};
+use controlapi_rules::{Steps, request};
 use proposer::AbortReason;
 use prost::Message;
 use store_core::{BaseOf, Kind, Object, Read as _, Schema, Snapshot, Store, WriteTx};

@@ -54,7 +54,7 @@ mod handlers;
 
 /// What the crates of `stated` share with the handlers. It is internal, and promises nothing.
 #[doc(hidden)]
-pub mod plumbing {
+pub mod internal {
     pub use crate::access::keep_access;
     #[cfg(feature = "authority")]
     pub use crate::authority::uses_root_of;
@@ -79,7 +79,7 @@ pub mod plumbing {
 
 pub use cluster::CLUSTER_NAME;
 pub use control::Control;
-pub use control_rules::Invalid;
+pub use controlapi_rules::Invalid;
 pub use manager::{BoxFuture, Manager};
 #[cfg(feature = "grpc")]
 pub use refusal::status::DOMAIN;

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::hash::Hash;
 use std::sync::Arc;
 
-use control_rules::Steps;
+use controlapi_rules::Steps;
 use store_core::{Kind, Query, Read as _, Snapshot};
 use store_objects::Orchestration;
 

@@ -1,6 +1,6 @@
 //! Takes the place of `authority.rs` in a build that cannot read certificates.
 
-use control_rules::{Code, Invalid};
+use controlapi_rules::{Code, Invalid};
 use prost_types::Timestamp;
 use store_objects::wire::{CaConfig, Cluster, KeyRotation, Node};
 
@@ -26,7 +26,7 @@ pub(crate) fn update_root(
         return Ok(());
     }
     let text = "this program cannot change the root certificate or the join tokens";
-    let advice = "build it with the feature `authority` of control-core";
+    let advice = "build it with the feature `authority` of controlapi";
     Err(Invalid::new(Code::Unimplemented, text)
         .advise(advice)
         .into())

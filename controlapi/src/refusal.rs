@@ -9,7 +9,7 @@ mod nodes;
 pub(crate) mod status;
 pub(crate) mod text;
 
-use control_rules::Invalid;
+use controlapi_rules::Invalid;
 use proposer::{AbortReason, HistoryError, RestoreError};
 use store_core::{CreateError, DeleteError, Object, TransactionError, UpdateError, Version};
 use store_objects::phrases::{IN_USE_BY, VERSIONS_OUT_OF_ORDER};

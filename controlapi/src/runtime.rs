@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::future::ready;
 
-use control_rules::Steps;
+use controlapi_rules::Steps;
 
 use crate::manager::BoxFuture;
 use crate::refusal::Refusal;

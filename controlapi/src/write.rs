@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use control_rules::{Code, Invalid};
+use controlapi_rules::{Code, Invalid};
 use store_core::{CreateError, DeleteError, Kind, Object, Read as _, WriteTx};
 use store_objects::limits::OBJECT_BYTES_MAX;
 use store_objects::wire::{self, Network, Node, Service};

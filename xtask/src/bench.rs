@@ -25,12 +25,9 @@ const CRITERION: &[Program<'static>] = &[
     ("proposer-raft", "commit"),
     ("store-core", "store"),
     ("store-objects", "objects"),
-    ("control-core", "control"),
     ("controlapi", "control"),
+    ("stated", "control"),
 ];
-
-/// The server, and the crate of its handlers. The name of the server selects the benchmarks of both.
-const SERVER_AND_FACADE: [&str; 2] = ["controlapi", "control-core"];
 
 /// A crate, and the name of one of its targets of kind `bench`.
 type Program<'a> = (&'a str, &'a str);
@@ -133,7 +130,7 @@ fn run_store_bench(options: &str, comparison: &str) -> Result<CommandLine> {
 fn cluster(options: &[String]) -> Result<()> {
     let target = Metadata::read()?.target_directory;
     let results = target.join("bench/cluster.json").display().to_string();
-    CommandLine::parse("cargo bench --package controlapi --bench cluster")?
+    CommandLine::parse("cargo bench --package stated --bench cluster")?
         .program_args(["--results", &results])
         .args(options)
         .run()?;
@@ -196,9 +193,7 @@ fn selection<'a>(metadata: &'a Metadata, names: &[String]) -> Result<Vec<Program
         .collect();
     let mut selected = Vec::new();
     for name in names {
-        let is_named = |(package, bench): &Program<'_>| {
-            package == name || bench == name || [name, *package] == SERVER_AND_FACADE
-        };
+        let is_named = |(package, bench): &Program<'_>| package == name || bench == name;
         let (criterion, handwritten): (Vec<_>, Vec<_>) = all
             .iter()
             .copied()
@@ -243,8 +238,8 @@ mod tests {
         for (name, benches) in [
             ("store-core", &["store"][..]),
             ("orchestrator", &["placement"]),
-            ("control-core", &["control"]),
-            ("controlapi", &["cluster", "control"]),
+            ("controlapi", &["control"]),
+            ("stated", &["cluster", "control"]),
             ("xtask", &[]),
         ] {
             let targets = &mut metadata.add_member(name, &[]).targets;
@@ -263,7 +258,7 @@ mod tests {
     fn a_handwritten_program_runs_by_its_name_or_if_its_crate_has_no_other() {
         for (name, program) in [
             ("store-core", ("store-core", "store")),
-            ("cluster", ("controlapi", "cluster")),
+            ("cluster", ("stated", "cluster")),
             ("orchestrator", ("orchestrator", "placement")),
         ] {
             assert_eq!(selection(&benched(), &[name.into()]).unwrap(), [program]);
@@ -271,14 +266,14 @@ mod tests {
     }
 
     #[test]
-    fn the_server_is_measured_with_its_handlers_but_they_also_alone() {
-        let both = [("control-core", "control"), ("controlapi", "control")];
+    fn the_name_of_a_benchmark_selects_it_in_each_crate() {
+        let both = [("controlapi", "control"), ("stated", "control")];
         let selected = |name: &str, expected: &[Program<'_>]| {
             assert_eq!(selection(&benched(), &[name.into()]).unwrap(), expected);
         };
-        selected("controlapi", &both);
+        selected("stated", &both[1..]);
         selected("control", &both);
-        selected("control-core", &both[..1]);
+        selected("controlapi", &both[..1]);
     }
 
     #[test]
@@ -286,7 +281,7 @@ mod tests {
         let error = selection(&benched(), &["xtask".to_owned()]).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "no benchmarks in `xtask`; crates with benchmarks: control-core, controlapi, orchestrator, store-core; \
+            "no benchmarks in `xtask`; crates with benchmarks: controlapi, orchestrator, stated, store-core; \
              single programs: cluster, control, placement, store"
         );
     }

@@ -37,11 +37,11 @@ const ONE_CRATE: &str = "statehouse";
 const SWARMKIT: [&str; 5] = [
     "store-objects",
     "store-specs",
-    "control-rules",
-    "control-authority",
+    "controlapi-rules",
+    "controlapi-authority",
     FACADE,
 ];
-const FACADE: &str = "control-core";
+const FACADE: &str = "controlapi";
 /// The façade may take this many packages with its default features, itself included.
 const FACADE_PACKAGES_MAX: usize = 70;
 /// Neither the façade nor [`ONE_CRATE`] takes these packages with its default features.
@@ -115,7 +115,7 @@ pub(crate) fn run() -> Result<()> {
     )?;
     // A check finds a file that a package lacks, and costs less than a build. The examples run as documentation tests.
     in_project(
-        "check --bin watch-queue --bin proposer --bin proposer-journal --bin store-core --bin store-objects --bin statehouse --bin control-core",
+        "check --bin watch-queue --bin proposer --bin proposer-journal --bin store-core --bin store-objects --bin statehouse --bin controlapi",
     )?;
     in_project("check --package one-crate")?;
     readme_program::check()
@@ -171,7 +171,7 @@ edition = \"2024\"
 members = [\"one-crate\"]
 
 [dependencies]
-control-core = \"*\"
+controlapi = \"*\"
 pollster = \"1\"
 proposer = { version = \"*\", features = [\"testing\"] }
 proposer-journal = \"*\"

@@ -12,7 +12,8 @@ pub(crate) const ENGINE: &str = "--test engine";
 
 /// With `--lib`, selects only `store-core`, because the other two packages have no library. They make cargo choose the same features of
 /// dependencies as for the whole workspace, so that it reuses their build.
-pub(crate) const STORE_CORE: &str = "-p store-core -p statectl -p xtask --features tokio/test-util";
+pub(crate) const STORE_CORE: &str =
+    "-p store-core -p store-system-tests -p xtask --features tokio/test-util";
 
 /// The modules whose ignored tests need real Docker Engines, further clients or much time. Each has a command of `verify`.
 const ONLY_IN_VERIFY: [&str; 8] = [
@@ -50,12 +51,10 @@ pub(crate) fn command() -> Result<CommandLine> {
 /// Builds the tests, and returns the test command of the README.
 pub(crate) fn built() -> Result<CommandLine> {
     command()?.args(["--no-run"]).run()?;
-    // The tests of `statectl` would otherwise ask cargo for these programs, and wait for a build beside them.
+    // The test of the tutorial would otherwise ask cargo for this program, and wait for a build beside them.
     let debug = workspace::Metadata::read()?.target_directory.join("debug");
-    let path = |program| debug.join(program).display().to_string();
-    Ok(command()?
-        .env("CARGO_BIN_EXE_stated", path("stated"))
-        .env("TESTS_WORKERS", path("examples/workers")))
+    let workers = debug.join("examples/workers").display().to_string();
+    Ok(command()?.env("TESTS_WORKERS", workers))
 }
 
 /// Builds the tests, and returns the command of [`run_ignored`].

@@ -10,7 +10,7 @@ use crate::certificate::Certificate;
 use crate::key::KeyError;
 use crate::pem;
 use crate::root::{Root, generate_root, key_of};
-use control_rules::Invalid;
+use controlapi_rules::Invalid;
 
 /// Why a root cannot be changed.
 #[derive(Debug, thiserror::Error)]

@@ -5,7 +5,7 @@ use std::mem;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use control_rpc::aside;
+use controlapi_rpc::aside;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::body::BodyLimits;

@@ -3,9 +3,9 @@
 //! Messages pass the gRPC library as bytes. So it is compiled once instead of once for each method, and lists of tasks can stay encoded.
 
 use axum::http::uri::PathAndQuery;
-use control_rpc::control_client::ControlClient;
-use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
-use control_rpc::{Freshness, aside};
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::statehouse::{CheckLockRequest, UnlockRequest};
+use controlapi_rpc::{Freshness, aside};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use prost::Message;
@@ -96,7 +96,7 @@ impl Control {
         }
     }
 
-    /// Returns the client that [`control_rpc::machine`] needs.
+    /// Returns the client that [`controlapi_rpc::machine`] needs.
     pub(crate) fn client(&self) -> ControlClient<Channel> {
         ControlClient::new(self.channel.clone()).max_decoding_message_size(usize::MAX)
     }

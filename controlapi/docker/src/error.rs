@@ -7,7 +7,7 @@ use std::fmt;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use control_rpc::unlock_key::LOCKED;
+use controlapi_rpc::unlock_key::LOCKED;
 use store_objects::phrases::OUT_OF_SEQUENCE;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;

@@ -1,6 +1,6 @@
 //! The `Status` of a network: how many addresses of each subnet are in use. An engine knows only the addresses of its own containers.
 
-use control_rpc::statehouse::ADDRESSES_HEADER;
+use controlapi_rpc::statehouse::ADDRESSES_HEADER;
 use serde_json::{Map, Value, json};
 use store_objects::AddressRange;
 use store_objects::wire::{GetNetworkRequest, IpamConfig, Network};

@@ -1,7 +1,7 @@
 //! Names the nodes that delay a root rotation, but that `docker node ls` does not show: certificates of operators, and managers beside an
 //! engine.
 
-use control_rpc::rotation::uses_next_root;
+use controlapi_rpc::rotation::uses_next_root;
 use store_objects::Annotated as _;
 use store_objects::pairing::is_demoted_manager;
 use store_objects::wire::Cluster;

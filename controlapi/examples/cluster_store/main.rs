@@ -7,7 +7,7 @@ use std::error::Error;
 use std::io::{Write, stdout};
 use std::sync::Arc;
 
-use control_core::Control;
+use controlapi::Control;
 use pollster::block_on;
 use proposer::{Follower, Loopback, Proposer as _, Version};
 use store_core::{Read as _, Store, Watch};

@@ -1,6 +1,6 @@
 //! An orchestrator in one process: it runs the tasks of a service as local processes, and carries on after a crash.
 //!
-//! `cargo run -p control-core --example embedded -- DIR SERVICE.json`. The guide is `guides/embedded.md`.
+//! `cargo run -p controlapi --example embedded -- DIR SERVICE.json`. The guide is `guides/embedded.md`.
 
 #[cfg(unix)]
 mod executor;

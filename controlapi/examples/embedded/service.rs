@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use control_core::Control;
-use control_rules::Steps;
+use controlapi::Control;
+use controlapi_rules::Steps;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::json;
@@ -45,7 +45,7 @@ fn valid_name<'de, D: Deserializer<'de>>(from: D) -> std::result::Result<String,
         name: String::deserialize(from)?,
         ..File::default()
     };
-    control_rules::service_spec(&file.spec(), &Steps::unlimited()).map_err(D::Error::custom)?;
+    controlapi_rules::service_spec(&file.spec(), &Steps::unlimited()).map_err(D::Error::custom)?;
     Ok(file.name)
 }
 

@@ -3,7 +3,7 @@
 mod raft_settings;
 mod update;
 
-use control_rules::{self as validate, request};
+use controlapi_rules::{self as validate, request};
 use prost::Message as _;
 use store_core::Store;
 use store_objects::wire::{

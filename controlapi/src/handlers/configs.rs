@@ -1,6 +1,6 @@
 //! Configs: create, read, update labels, remove.
 
-use control_rules::{self as validate, request};
+use controlapi_rules::{self as validate, request};
 use store_objects::wire::{
     Config, CreateConfigRequest, CreateConfigResponse, GetConfigRequest, GetConfigResponse,
     ListConfigsRequest, ListConfigsResponse, RemoveConfigRequest, RemoveConfigResponse,

@@ -1,6 +1,6 @@
 //! Extensions: user-defined kinds of resources.
 
-use control_rules::Invalid;
+use controlapi_rules::Invalid;
 use prost::Message as _;
 use store_core::CreateError;
 use store_objects::wire::{

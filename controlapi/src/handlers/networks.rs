@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use control_rules::{self as validate, Invalid, PREDEFINED_LABEL, request};
+use controlapi_rules::{self as validate, Invalid, PREDEFINED_LABEL, request};
 use prost::Message as _;
 use store_core::Read;
 use store_objects::wire::{

@@ -4,7 +4,7 @@ use std::mem::take;
 use std::slice;
 use std::time::{Duration, Instant};
 
-use control_rules::request;
+use controlapi_rules::request;
 use proposer::AbortReason;
 use prost::Message as _;
 use store_core::{Read, WriteTx};

@@ -1,6 +1,6 @@
 //! Secrets: create, read, update labels, remove. The API never returns their data.
 
-use control_rules::{self as validate, request};
+use controlapi_rules::{self as validate, request};
 use store_objects::wire::{
     CreateSecretRequest, CreateSecretResponse, GetSecretRequest, GetSecretResponse,
     ListSecretsRequest, ListSecretsResponse, RemoveSecretRequest, RemoveSecretResponse, Secret,

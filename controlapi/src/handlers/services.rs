@@ -11,7 +11,7 @@ mod update;
 
 pub(super) use self::checks::require_no_rollback_to;
 
-use control_rules::{self as validate, Steps, request};
+use controlapi_rules::{self as validate, Steps, request};
 use prost::Message as _;
 use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{
@@ -79,7 +79,7 @@ impl Control {
     ) -> Result<CreateServiceResponse, Refusal> {
         let spec =
             &credentials::restored(&checked(self, request.spec).await?, &Service::default())?;
-        control_rules::name_servers(spec, None)?;
+        controlapi_rules::name_servers(spec, None)?;
         let template = Service {
             id: self.ids.next(),
             job_status: is_job(spec).then(|| JobStatus {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use control_rules as validate;
+use controlapi_rules as validate;
 use store_core::Read;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;

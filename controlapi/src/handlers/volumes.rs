@@ -1,6 +1,6 @@
 //! Volumes: create, read, update, remove.
 
-use control_rules as validate;
+use controlapi_rules as validate;
 use prost::Message as _;
 use store_core::Read as _;
 use store_objects::wire::{

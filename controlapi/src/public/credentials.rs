@@ -2,7 +2,7 @@
 //!
 //! Engines send the credentials of a task to the registry of its image. So stored credentials never pass to an image of another registry.
 
-use control_rules::Invalid;
+use controlapi_rules::Invalid;
 use store_objects::internal::image::have_same_registry;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{ContainerSpec, Service, ServiceSpec, Shared, Task, TaskSpec};

@@ -5,7 +5,7 @@
 //! An unknown outcome is `DeadlineExceeded`, the only code for which the gRPC specification says that the operation may
 //! have completed. `Unavailable` would be wrong, because client libraries retry such calls by themselves.
 
-use control_rules as validate;
+use controlapi_rules as validate;
 use proposer::{AbortReason, HistoryError, RestoreError};
 use store_core::{CreateError, DeleteError, RuleError, UpdateError};
 use store_objects::RuleViolation;

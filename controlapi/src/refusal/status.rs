@@ -9,7 +9,7 @@
 
 use std::collections::HashMap;
 
-use control_rules as validate;
+use controlapi_rules as validate;
 use proposer::{AbortReason, HistoryError};
 use store_core::UpdateError;
 use tonic::codegen::http::HeaderMap;

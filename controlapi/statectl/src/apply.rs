@@ -12,7 +12,7 @@ mod mistakes;
 mod partial;
 mod references;
 
-use control_rpc::Complete as _;
+use controlapi_rpc::Complete as _;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
@@ -433,7 +433,7 @@ async fn apply_service(
         Ok(())
     };
     let edited = edit(client, service, None, replace).await?;
-    *warning = control_rpc::warnings::of_credentials(&spec, edited.object());
+    *warning = controlapi_rpc::warnings::of_credentials(&spec, edited.object());
     Ok(edited.into())
 }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use control_rpc::Freshness;
-use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
-use control_rpc::unlock_key::{self, TEXT_BYTES_MAX};
+use controlapi_rpc::Freshness;
+use controlapi_rpc::statehouse::{CheckLockRequest, UnlockRequest};
+use controlapi_rpc::unlock_key::{self, TEXT_BYTES_MAX};
 use store_objects::wire::{Cluster, ListClustersRequest};
 use tokio::time::{sleep, timeout};
 use tonic::Status;

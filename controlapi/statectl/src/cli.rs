@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::time::SystemTime;
 
 use clap::{Parser, Subcommand};
-use control_rpc::Freshness;
+use controlapi_rpc::Freshness;
 
 use crate::error::Error;
 use crate::kind::View;

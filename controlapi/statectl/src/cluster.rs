@@ -6,7 +6,7 @@ mod update;
 
 use std::net::SocketAddrV6;
 
-use control_rpc::statehouse::StatusRequest;
+use controlapi_rpc::statehouse::StatusRequest;
 use store_objects::wire::{Cluster, KeyRotation, NodeRole, UpdateClusterRequest, Version};
 
 use crate::autolock;

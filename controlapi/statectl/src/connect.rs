@@ -5,16 +5,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{fs, io};
 
-use control_rpc::ca_client::CaClient;
-use control_rpc::control_client::ControlClient;
-use control_rpc::logs_client::LogsClient;
-use control_rpc::node_ca_client::NodeCaClient;
-use control_rpc::statehouse::backup_client::BackupClient;
-use control_rpc::statehouse::lock_client::LockClient;
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::text;
-use control_rpc::watch_client::WatchClient;
-use control_rpc::{Freshness, defaults};
+use controlapi_rpc::ca_client::CaClient;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::logs_client::LogsClient;
+use controlapi_rpc::node_ca_client::NodeCaClient;
+use controlapi_rpc::statehouse::backup_client::BackupClient;
+use controlapi_rpc::statehouse::lock_client::LockClient;
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::text;
+use controlapi_rpc::watch_client::WatchClient;
+use controlapi_rpc::{Freshness, defaults};
 use tonic::transport::{Channel, Endpoint};
 
 use crate::error::Error;

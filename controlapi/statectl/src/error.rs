@@ -9,7 +9,7 @@ use std::iter::successors;
 use std::path::PathBuf;
 use std::{fmt, io};
 
-use control_rpc::unlock_key::LOCKED;
+use controlapi_rpc::unlock_key::LOCKED;
 use store_objects::limits::ID_PREFIX_CHARS_MIN;
 use store_objects::phrases::{OUT_OF_SEQUENCE, VERSIONS_OUT_OF_ORDER, WAS_DEMOTED};
 use tonic::{Code, Status, TimeoutExpired};
@@ -202,7 +202,7 @@ pub(crate) enum Error {
 
     /// No server address was given, and there is no default.
     #[error("no server address: {0}")]
-    NoDefaultPath(#[from] control_rpc::NoDefaultPath),
+    NoDefaultPath(#[from] controlapi_rpc::NoDefaultPath),
 
     /// The connection ended before the response arrived.
     #[error("lost the connection to the server: {0}")]

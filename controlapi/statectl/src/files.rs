@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::{fmt, fs};
 
-use control_rpc::text;
+use controlapi_rpc::text;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 pub(super) use self::written::Written;

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, Read as _, Write};
 
-use control_rpc::text;
+use controlapi_rpc::text;
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
 /// Returns the first line, up to `bytes_max`. Prompts only on a terminal.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::{fmt, io};
 
-use control_rpc::SocketAddress;
+use controlapi_rpc::SocketAddress;
 use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
 /// The scheme of a remote port.

@@ -53,8 +53,9 @@ use std::process::ExitCode;
 
 use crate::cli::Cli;
 
+/// Runs the command line of this process.
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> ExitCode {
+pub async fn main() -> ExitCode {
     match Cli::from_command_line().run().await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use control_rpc::Freshness;
-use control_rpc::statehouse::{RestoreRequest, WARNINGS_HEADER};
+use controlapi_rpc::Freshness;
+use controlapi_rpc::statehouse::{RestoreRequest, WARNINGS_HEADER};
 use proposer::internal::backup::is_sealed;
 use tokio::time::interval;
 use tonic::metadata::{MetadataMap, MetadataValue};

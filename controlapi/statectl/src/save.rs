@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 
-use control_rpc::statehouse::{SaveRequest, SaveResponse};
+use controlapi_rpc::statehouse::{SaveRequest, SaveResponse};
 use proposer::internal::backup::{position, save_over_sealed};
 use proposer::internal::saved_header;
 use proposer::{Epoch, Version};

@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind, Write};
 
-use control_rpc::Freshness;
+use controlapi_rpc::Freshness;
 use rustix::fs::{FileType, Mode, fchmod, fstat};
 use store_objects::wire::ListServiceStatusesRequest;
 use tonic::Code;

@@ -1,7 +1,7 @@
 //! `statectl cluster status`: the members of the cluster, and whether their states agree.
 
-use control_rpc::Freshness;
-use control_rpc::statehouse::{
+use controlapi_rpc::Freshness;
+use controlapi_rpc::statehouse::{
     FLUSH_OVERDUE_HEADER, Member, NON_VOTER_HEADER, QUOTA_HEADER, StatusRequest, StatusResponse,
 };
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! Measures the cost of requests through a real socket with a durable log. `control-core` measures the handlers alone.
+//! Measures the cost of requests through a real socket with a durable log. `controlapi` measures the handlers alone.
 //!
 //! `create/socket` creates a service with two labels and an image; its parameter is the number of concurrent clients. The figures are
 //! what a client sees: one connection, HTTP/2, and a response only after the change is flushed to disk.
@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use control_rpc::control_client::ControlClient;
-use controlapi::server::{self, Limits};
+use controlapi_rpc::control_client::ControlClient;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use proposer_journal::{Journal, JournalOptions};
+use stated::server::{self, Limits};
 use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::service_spec::Mode;

@@ -1,16 +1,16 @@
 //! Compares the lists of Docker's API with those of Docker's own manager. Each service has ten tasks, which wait for a node.
 //!
-//! `cargo bench -p controlapi --bench docker [-- SERVICES]` (default: 1 000). Needs root, `dockerd` and `ip`.
+//! `cargo bench -p stated --bench docker [-- SERVICES]` (default: 1 000). Needs root, `dockerd` and `ip`.
 
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{env, io};
 
-use control_testing::docker::{Api, Server, service};
-use control_testing::until;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
+use stated_testing::docker::{Api, Server, service};
+use stated_testing::until;
 
 const ROUNDS: usize = 21;
 

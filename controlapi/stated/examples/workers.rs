@@ -4,17 +4,17 @@
 //! ```sh
 //! stated --listen-remote 127.0.0.1:2377
 //! statectl cluster join-token worker --quiet     # prints TOKEN
-//! cargo run -p controlapi --example workers -- --token TOKEN --count 100 127.0.0.1:2377
+//! cargo run -p stated --example workers -- --token TOKEN --count 100 127.0.0.1:2377
 //! ```
 
 use std::future::pending;
 use std::time::Instant;
 
 use clap::Parser;
-use control_testing::worker;
-use controlapi::bootstrap;
-use controlapi::server::{self, Limits, Listeners, Remote};
 use proposer::Loopback;
+use stated::bootstrap;
+use stated::server::{self, Limits, Listeners, Remote};
+use stated_testing::worker;
 use store_core::{Query, Read as _, Store};
 use store_objects::IdSource;
 use store_objects::wire::Cluster;

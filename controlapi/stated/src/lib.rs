@@ -7,9 +7,9 @@
 //! [`HealthService`]: HealthService
 //! [`NodeCaService`]: NodeCaService
 //! [`WatchService`]: WatchService
-//! [`control_core`]: control_core
-//! [`control_rpc::defaults`]: control_rpc::defaults
-//! [`control_rpc`]: control_rpc
+//! [`controlapi`]: controlapi
+//! [`controlapi_rpc::defaults`]: controlapi_rpc::defaults
+//! [`controlapi_rpc`]: controlapi_rpc
 //! [`server::serve`]: server::serve
 //! [`validate`]: validate
 //!
@@ -37,18 +37,18 @@ pub mod internal {
 }
 
 #[doc(inline)]
-pub use control_core::{CLUSTER_NAME, DOMAIN, NodeRefusal, Refusal, RoleProblem, WatchEnded};
+pub use controlapi::{CLUSTER_NAME, DOMAIN, NodeRefusal, Refusal, RoleProblem, WatchEnded};
 #[doc(inline)]
-pub use control_rules as validate;
+pub use controlapi_rules as validate;
 #[doc(inline)]
-pub use controlapi_manager::bootstrap::{BootstrapError, INGRESS_NAME, bootstrap};
+pub use stated_grpc::ca::{CaService, NodeCaService};
 #[doc(inline)]
-pub use controlapi_manager::shutdown::{Shutdown, ShutdownTrigger, channel as shutdown};
+pub use stated_grpc::control::ControlService;
 #[doc(inline)]
-pub use controlapi_services::ca::{CaService, NodeCaService};
+pub use stated_grpc::health::HealthService;
 #[doc(inline)]
-pub use controlapi_services::control::ControlService;
+pub use stated_grpc::watch::{TRANSACTIONS_BEHIND_MAX, WatchService};
 #[doc(inline)]
-pub use controlapi_services::health::HealthService;
+pub use stated_manager::bootstrap::{BootstrapError, INGRESS_NAME, bootstrap};
 #[doc(inline)]
-pub use controlapi_services::watch::{TRANSACTIONS_BEHIND_MAX, WatchService};
+pub use stated_manager::shutdown::{Shutdown, ShutdownTrigger, channel as shutdown};

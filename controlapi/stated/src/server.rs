@@ -3,8 +3,8 @@
 //! [`Listeners`] adds a [`Remote`] port for nodes, and a [`MonitoringPort`]. For a cluster of several managers, run `stated`.
 
 #[doc(inline)]
-pub use controlapi_manager::join::{JoinError, root_certificate};
+pub use stated_manager::join::{JoinError, root_certificate};
 #[doc(inline)]
-pub use controlapi_server::{
+pub use stated_net::{
     BindError, Limits, Listeners, MonitoringPort, Remote, RemoteError, SocketFile, bind, serve,
 };

@@ -1,6 +1,6 @@
 //! Updates of a cluster's settings, tokens and keys: what the recorded cases do not cover.
 
-use control_core::{Code, Control, Refusal};
+use controlapi::{Code, Control, Refusal};
 use pollster::block_on;
 use store_objects::wire::{
     Cluster, ClusterSpec, EncryptionConfig, EncryptionKey, JoinTokens, KeyRotation, RootCa,

@@ -7,7 +7,7 @@
 //!
 //! Each request also goes to a follower, and to a follower that has no state.
 
-use control_core::{Code, Control, Refusal};
+use controlapi::{Code, Control, Refusal};
 use proposer::Follower;
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! Stored registry credentials never pass to an image of another registry, and are never lost while the registry stays.
 
-use control_core::Control;
+use controlapi::Control;
 use pollster::block_on;
 use proposer::testing::{Random, for_each_seed};
 use serde_json::{Value, from_value, json, to_value};

@@ -1,6 +1,6 @@
 //! Wrong requests get the right code, and a text that says what to do.
 
-use control_core::{Code, Control, Refusal};
+use controlapi::{Code, Control, Refusal};
 use pollster::block_on;
 use serde_json::{from_value, json};
 use store_objects::wire::{

@@ -1,6 +1,6 @@
 //! Networks with subnets: none overlaps with another.
 
-use control_core::{Code, Control, Refusal};
+use controlapi::{Code, Control, Refusal};
 use pollster::block_on;
 use store_objects::wire::{
     Annotations, CreateNetworkRequest, IndexEntry, IpamConfig, IpamOptions, Network, NetworkSpec,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use control_core::{CLUSTER_NAME, Code, Control, Refusal};
+use controlapi::{CLUSTER_NAME, Code, Control, Refusal};
 use pollster::block_on;
 use proposer::testing::Minimal;
 use serde::de::DeserializeOwned;

@@ -1,6 +1,6 @@
 //! The cost of removing a node does not grow with the number of removed nodes, and no node is too large to be removed.
 
-use control_core::Control;
+use controlapi::Control;
 use pollster::block_on;
 use serde_json::{from_value, json};
 use store_core::{Read as _, Watch};

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use control_core::{Control, Refusal};
+use controlapi::{Control, Refusal};
 use pollster::block_on;
 use prost::Message;
 use store_core::{Query, Read as _};

@@ -1,6 +1,6 @@
 //! Large objects stay changeable.
 
-use control_core::{Code, Control};
+use controlapi::{Code, Control};
 use pollster::block_on;
 use proposer::Loopback;
 use serde_json::{Value, from_value, json};

@@ -4,8 +4,8 @@ use std::iter;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use control_authority::new_root;
-use control_core::{CLUSTER_NAME, Control, Manager};
+use controlapi::{CLUSTER_NAME, Control, Manager};
+use controlapi_authority::new_root;
 use proposer::testing::Minimal;
 use proposer::{Follower, Proposer};
 use serde_json::{from_value, json};

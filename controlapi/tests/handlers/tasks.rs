@@ -1,6 +1,6 @@
 //! The tasks for which Docker's client waits.
 
-use control_core::Control;
+use controlapi::Control;
 use pollster::block_on;
 use serde_json::{from_value, json};
 use store_objects::wire::{Node, Service, Task};

@@ -147,7 +147,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         Some(self.limits.bytes).filter(|bytes| *bytes < usize::MAX)
     }
 
-    /// For `control-core`: checks that the quota had room for this many bytes when the transaction began.
+    /// For `controlapi`: checks that the quota had room for this many bytes when the transaction began.
     #[doc(hidden)]
     pub fn check_quota(&self, bytes: usize) -> Result<(), AbortReason> {
         self.usage

@@ -37,3 +37,8 @@ mod tests {
         trybuild::TestCases::new().compile_fail("tests/objects/*.rs");
     }
 }
+
+/// The example needs a store, so its own crate cannot test it.
+#[cfg(doctest)]
+#[doc = include_str!("../../../proposer/postgres/README.md")]
+mod postgres {}

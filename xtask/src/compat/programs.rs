@@ -19,6 +19,22 @@ use crate::workspace::{Kind, Metadata, Package, root};
 /// The unpublished crate that tests the guides of `store-core`, and the README of its derives.
 const GUIDES: &str = "store-misuse";
 
+/// The crates whose names have changed since the last release. A user can keep the former name with `package` in the manifest.
+const RENAMED: [(&str, &str); 12] = [
+    ("control-authority", "controlapi-authority"),
+    ("control-core", "controlapi"),
+    ("control-demo", "controlapi-demo"),
+    ("control-docker", "controlapi-docker"),
+    ("control-import", "controlapi-import"),
+    ("control-rpc", "controlapi-rpc"),
+    ("control-rules", "controlapi-rules"),
+    ("control-testing", "stated-testing"),
+    ("controlapi", "stated"),
+    ("controlapi-manager", "stated-manager"),
+    ("controlapi-server", "stated-net"),
+    ("controlapi-services", "stated-grpc"),
+];
+
 /// Checks the programs of a release. Nothing is linked or run. An error passes if it marks an item that has an upgrade step.
 pub(super) fn check(
     released: &Path,
@@ -34,7 +50,7 @@ pub(super) fn check(
         let dir = workspace.join(format!("released-{}", package.name));
         write_package(
             &dir,
-            &(dependencies(package, today)? + &programs(package, today)?),
+            &(dependencies(package, today, renamed)? + &programs(package, today)?),
         )?;
         // `GUIDES` has the pages of the macros.
         if package.targets_of("proc-macro").next().is_none() {
@@ -46,7 +62,7 @@ pub(super) fn check(
         let is_macro = package.targets_of("proc-macro").next().is_some();
         let text = format!(
             "[lib]\nproc-macro = {is_macro}\n{}",
-            dependencies(package, today)?
+            dependencies(package, today, |name| name)?
         );
         write_package(&workspace.join(format!("features-{}", package.name)), &text)?;
     }
@@ -114,11 +130,11 @@ fn packages(dir: &Path) -> Result<Vec<Package>> {
 }
 
 /// Returns the dependencies of `package` as TOML. Members of the workspace are taken from the working tree.
-fn dependencies(package: &Package, today: &Metadata) -> Result<String> {
+fn dependencies(package: &Package, today: &Metadata, rename: fn(&str) -> &str) -> Result<String> {
     let mut text = String::new();
     for dependency in &package.dependencies {
         // Pinned previews are internals of a crate, and an old pin would conflict with a new one.
-        let is_foreign = path_of(&dependency.name, today).is_none();
+        let is_foreign = member(rename(&dependency.name), today).is_none();
         if dependency.name == package.name || is_foreign && dependency.req.starts_with('=') {
             continue;
         }
@@ -135,11 +151,16 @@ fn dependencies(package: &Package, today: &Metadata) -> Result<String> {
         // Two versions of a library with C code cannot be linked together, so today's counts.
         let mut todays = today.members().flat_map(|member| &member.dependencies);
         let same = todays.find(|it| it.name == *name && it.rename == dependency.rename);
-        let version = || format!("version = \"{}\"", same.unwrap_or(dependency).req);
-        let source = path_of(name, today).unwrap_or_else(version);
+        let version = || {
+            format!(
+                "package = \"{name}\"\nversion = \"{}\"",
+                same.unwrap_or(dependency).req
+            )
+        };
+        let source = member(rename(name), today).unwrap_or_else(version);
         writeln!(
             text,
-            "[{}{table}.{}]\npackage = \"{name}\"\n{source}\ndefault-features = {}\nfeatures = {}",
+            "[{}{table}.{}]\n{source}\ndefault-features = {}\nfeatures = {}",
             platform.unwrap_or_default(),
             dependency.rename.as_ref().unwrap_or(&dependency.name),
             dependency.uses_default_features,
@@ -159,7 +180,7 @@ fn programs(package: &Package, today: &Metadata) -> Result<String> {
         .next()
         .is_some()
     {
-        let path = path_of(name, today)
+        let path = member(renamed(name), today)
             .with_context(|| format!("the released crate `{name}` was removed"))?;
         writeln!(text, "[dependencies.{name}]\n{path}\n[features]")?;
         for feature in package.features() {
@@ -201,10 +222,21 @@ fn write_pages(package: &Package, dir: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns the `path` line of a dependency on a member of today's workspace.
-fn path_of(name: &str, today: &Metadata) -> Option<String> {
+/// Returns the lines `package` and `path` of a dependency on a member of today's workspace.
+fn member(name: &str, today: &Metadata) -> Option<String> {
     let member = today.members().find(|member| member.name == name)?;
-    Some(format!("path = {}", json!(root().join(member.dir()))))
+    Some(format!(
+        "package = \"{name}\"\npath = {}",
+        json!(root().join(member.dir()))
+    ))
+}
+
+/// Returns today's name of a crate of the last release.
+fn renamed(name: &str) -> &str {
+    RENAMED
+        .iter()
+        .find(|(former, _)| *former == name)
+        .map_or(name, |(_, today)| today)
 }
 
 /// Writes a package with an empty library. Warnings are allowed.

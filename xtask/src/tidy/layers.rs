@@ -3,7 +3,7 @@
 //! The tables below define the design. The rules compare them with the output of `cargo metadata`. `xtask` is not in a
 //! layer: it may use any external package, but no member, and no member may use it.
 //!
-//! The client contains no store: `control-rpc` and `statectl` use `store-objects` without its tables, and `proposer` only for backup files.
+//! The client contains no store: `controlapi-rpc` and `statectl` use `store-objects` without its tables, and `proposer` only for backup files.
 
 use crate::workspace::{Dependency, Kind, Package, Target};
 
@@ -53,47 +53,50 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("store-objects", &["proposer", "watch-queue", "store-core"]),
     ("store-misuse", &[]),
     ("store-system-tests", &[]),
-    ("control-rpc", &["store-objects"]),
+    ("controlapi-rpc", &["store-objects"]),
     ("store-specs", &["store-core", "store-objects"]),
     (
         "orchestrator",
         &["proposer", "store-core", "store-objects", "store-specs"],
     ),
-    ("control-rules", &["store-objects"]),
-    ("control-authority", &["store-objects", "control-rules"]),
+    ("controlapi-rules", &["store-objects"]),
     (
-        "control-core",
+        "controlapi-authority",
+        &["store-objects", "controlapi-rules"],
+    ),
+    (
+        "controlapi",
         &[
             "proposer",
             "store-core",
             "store-objects",
             "store-specs",
-            "control-rules",
-            "control-authority",
+            "controlapi-rules",
+            "controlapi-authority",
         ],
     ),
     (
-        "control-demo",
+        "controlapi-demo",
         &[
             "proposer",
             "store-core",
             "store-objects",
             "orchestrator",
-            "control-core",
+            "controlapi",
         ],
     ),
-    ("control-import", &["store-core", "store-objects"]),
+    ("controlapi-import", &["store-core", "store-objects"]),
     (
-        "control-docker",
+        "controlapi-docker",
         &[
             "store-objects",
-            "control-rpc",
-            "control-rules",
-            "control-authority",
+            "controlapi-rpc",
+            "controlapi-rules",
+            "controlapi-authority",
         ],
     ),
     (
-        "controlapi-manager",
+        "stated-manager",
         &[
             "proposer",
             "proposer-journal",
@@ -101,50 +104,52 @@ const LAYERS: &[(&str, &[&str])] = &[
             "store-core",
             "store-objects",
             "orchestrator",
-            "control-rpc",
-            "control-rules",
-            "control-authority",
-            "control-core",
+            "controlapi-rpc",
+            "controlapi-rules",
+            "controlapi-authority",
+            "controlapi",
         ],
     ),
     (
-        "controlapi-services",
+        "stated-grpc",
         &[
             "proposer",
             "store-core",
             "store-service",
             "store-objects",
             "orchestrator",
-            "control-rpc",
-            "control-rules",
-            "control-authority",
-            "control-core",
-            "control-docker",
-            "controlapi-manager",
+            "controlapi-rpc",
+            "controlapi-rules",
+            "controlapi-authority",
+            "controlapi",
+            "controlapi-docker",
+            "stated-manager",
         ],
     ),
     (
-        "controlapi-server",
+        "stated-net",
         &[
             "proposer",
             "proposer-raft",
             "store-core",
             "store-inspect",
             "store-objects",
-            "control-rpc",
-            "control-authority",
-            "control-core",
-            "control-docker",
-            "controlapi-manager",
-            "controlapi-services",
+            "controlapi-rpc",
+            "controlapi-authority",
+            "controlapi",
+            "controlapi-docker",
+            "stated-manager",
+            "stated-grpc",
         ],
     ),
+    ("statectl", &["proposer", "store-objects", "controlapi-rpc"]),
     (
-        "controlapi",
+        "stated",
         &[
-            "controlapi-manager",
-            "controlapi-services",
-            "controlapi-server",
+            "statectl",
+            "stated-manager",
+            "stated-grpc",
+            "stated-net",
             "proposer",
             "proposer-journal",
             "proposer-raft",
@@ -153,23 +158,22 @@ const LAYERS: &[(&str, &[&str])] = &[
             "watch-queue",
             "store-core",
             "store-objects",
-            "control-rpc",
+            "controlapi-rpc",
             "orchestrator",
-            "control-rules",
-            "control-authority",
-            "control-core",
-            "control-docker",
-            "control-import",
+            "controlapi-rules",
+            "controlapi-authority",
+            "controlapi",
+            "controlapi-docker",
+            "controlapi-import",
         ],
     ),
-    ("statectl", &["proposer", "store-objects", "control-rpc"]),
     (
-        "control-testing",
+        "stated-testing",
         &[
             "proposer-testing",
             "store-objects",
-            "control-rpc",
-            "controlapi",
+            "controlapi-rpc",
+            "stated",
         ],
     ),
     (OUTSIDE, &[]),
@@ -212,43 +216,33 @@ const IN_TESTS: &[(&str, &[&str])] = &[
             "store-objects",
         ],
     ),
-    ("control-core", &["orchestrator", "proposer-journal"]),
-    ("control-import", &["proposer"]),
+    ("controlapi", &["orchestrator", "proposer-journal"]),
+    ("controlapi-import", &["proposer"]),
     ("store-cli", &["proposer-testing"]),
     (
         "store-client",
         &["proposer", "proposer-testing", "statehouse"],
     ),
     ("statehouse", &["proposer-testing"]),
-    ("controlapi", &["control-testing", "store-cli"]),
-    (
-        "statectl",
-        &[
-            "proposer-journal",
-            "store-core",
-            "controlapi",
-            "control-testing",
-        ],
-    ),
+    ("stated", &["stated-testing", "store-cli"]),
 ];
 
 /// The feature that would bring the engine into the client.
 const WITHOUT_FEATURE: WithoutFeature = WithoutFeature {
     package: "store-objects",
     feature: "store",
-    members: &["control-rpc", "statectl"],
+    members: &["controlapi-rpc", "statectl"],
 };
 
 /// The control API without a server.
-const FACADE: &str = "control-core";
+const FACADE: &str = "controlapi";
 
-/// The crates of the server, its transport and its clients. `controlapi` includes `controlapi-server`.
+/// The crates of the server, its transport and its clients. `stated` includes `stated-net`.
 const SERVER: &[&str] = &[
-    "controlapi",
-    "control-docker",
-    "control-import",
-    "control-rpc",
-    "control-testing",
+    "stated",
+    "controlapi-docker",
+    "controlapi-import",
+    "controlapi-rpc",
     "statectl",
 ];
 
@@ -266,7 +260,7 @@ struct WithoutFeature {
 struct Restriction {
     /// Name of the package, or the common first part of several names: `tonic` includes `tonic-health`.
     family: &'static str,
-    /// Members that may depend on it, likewise: `controlapi` includes `controlapi-server`.
+    /// Members that may depend on it, by their whole names. `stated*` stands for the server and its parts.
     allowed: &'static [&'static str],
     /// Whether other members may use it in tests and benchmarks.
     in_tests: bool,
@@ -280,12 +274,11 @@ const RESTRICTIONS: &[Restriction] = &[
         family: "tokio",
         allowed: &[
             // These two only with the feature `grpc` of the first; `cargo xtask ci packages` checks that.
-            "control-core",
-            "control-demo",
-            "control-docker",
-            "control-rpc",
             "controlapi",
-            "control-testing",
+            "controlapi-demo",
+            "controlapi-docker",
+            "controlapi-rpc",
+            "stated*",
             "statectl",
             "proposer-postgres",
             "proposer-raft",
@@ -305,12 +298,11 @@ const RESTRICTIONS: &[Restriction] = &[
         allowed: &[
             // Only its benchmark, which calls etcd; `cargo xtask ci packages` checks that.
             "store-client",
-            "control-core",
-            "control-demo",
-            "control-rpc",
-            "control-docker",
             "controlapi",
-            "control-testing",
+            "controlapi-demo",
+            "controlapi-rpc",
+            "controlapi-docker",
+            "stated*",
             "statectl",
         ],
         in_tests: false,
@@ -319,13 +311,7 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "clap",
-        allowed: &[
-            "controlapi",
-            "control-testing",
-            "statectl",
-            "store-cli",
-            "statehouse",
-        ],
+        allowed: &["stated*", "statectl", "store-cli", "statehouse"],
         // The tests of a log run the subcommands on it.
         in_tests: true,
         indirect: false,
@@ -338,16 +324,15 @@ const RESTRICTIONS: &[Restriction] = &[
             "store-client",
             "store-objects",
             "store-specs",
-            "control-rpc",
+            "controlapi-rpc",
             "orchestrator",
-            "control-rules",
-            "control-authority",
-            "control-core",
-            "control-demo",
-            "control-docker",
-            "control-import",
+            "controlapi-rules",
+            "controlapi-authority",
             "controlapi",
-            "control-testing",
+            "controlapi-demo",
+            "controlapi-docker",
+            "controlapi-import",
+            "stated*",
             "statectl",
         ],
         in_tests: false,
@@ -363,7 +348,7 @@ const RESTRICTIONS: &[Restriction] = &[
     },
     Restriction {
         family: "anyhow",
-        allowed: &["controlapi"],
+        allowed: &["stated*"],
         in_tests: false,
         // How an external package handles errors internally does not matter.
         indirect: true,
@@ -383,7 +368,10 @@ impl Restriction {
             || self
                 .allowed
                 .iter()
-                .any(|allowed| is_in_family(&member.name, allowed))
+                .any(|allowed| match allowed.strip_suffix('*') {
+                    Some(family) => is_in_family(&member.name, family),
+                    None => member.name == *allowed,
+                })
     }
 }
 

@@ -118,7 +118,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
 /// The build of `cargo test --workspace`, which has all assertions.
 const DEBUG: &str = "--workspace";
 /// The server as users run it.
-pub(super) const RELEASE: &str = "--release --package controlapi";
+pub(super) const RELEASE: &str = "--release --package stated";
 
 /// The module of the simulations of stores, updates and clusters, in [`seeded::SIMULATED`].
 const SIMULATION: &str = "simulation::";
@@ -170,8 +170,7 @@ fn control_loops() -> Result<Check> {
 }
 
 /// Optimizing this one crate makes a seed three times as fast. The other packages only select features, as in `STORE_CORE`.
-const CLUSTER: &str =
-    "-p proposer-raft -p statectl -p xtask --config profile.dev.package.proposer-raft.opt-level=1";
+const CLUSTER: &str = "-p proposer-raft -p store-system-tests -p xtask --config profile.dev.package.proposer-raft.opt-level=1";
 
 pub(super) fn cluster() -> Result<Check> {
     let command = tests(CLUSTER, "--lib", SIMULATION)?;

@@ -22,7 +22,7 @@ path = "lib.rs"
 [workspace]
 
 [dependencies]
-control-core = { path = "../../controlapi/core" }
+controlapi = { path = "../../controlapi" }
 
 [dependencies.statehouse]
 path = "../../store-core/statehouse"

@@ -18,7 +18,7 @@ struct Platform {
 }
 
 /// The five layers and the orchestrator. With an example among them, cargo would enable the features that their tests need.
-const LAYERS: &str = "--lib -p watch-queue -p proposer -p proposer-journal -p store-core -p store-objects -p control-core -p orchestrator";
+const LAYERS: &str = "--lib -p watch-queue -p proposer -p proposer-journal -p store-core -p store-objects -p controlapi -p orchestrator";
 
 const PLATFORMS: &[Platform] = &[
     Platform {
@@ -27,8 +27,8 @@ const PLATFORMS: &[Platform] = &[
         checks: &[
             &[LAYERS],
             &[LAYERS, "--all-features"],
-            &["-p control-core --example cluster_store"],
-            &["-p control-demo"],
+            &["-p controlapi --example cluster_store"],
+            &["-p controlapi-demo"],
         ],
     },
     Platform {

@@ -34,7 +34,7 @@ fn released_server() -> Result<PathBuf> {
     let work = dir.join(format!("{:.7}", release.commit));
     let (source, build) = (work.join("source"), work.join("build"));
     release.unpack(&source)?;
-    CommandLine::parse("cargo build --release --locked --package controlapi --bin stated")?
+    CommandLine::parse("cargo build --release --locked --bin stated")?
         .args(["--manifest-path"])
         .paths([source.join("Cargo.toml")])
         .args(["--target-dir"])

@@ -1,7 +1,7 @@
 //! `/nodes`. Filters apply to nodes as they are shown, so they run here and not in the control API.
 
 use axum::response::Response;
-use control_rpc::machine;
+use controlapi_rpc::machine;
 use store_objects::Annotated as _;
 use store_objects::wire::{Node, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};
 

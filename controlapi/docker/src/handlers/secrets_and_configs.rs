@@ -1,7 +1,7 @@
 //! `/secrets` and `/configs`.
 
 use axum::response::Response;
-use control_rpc::blocking;
+use controlapi_rpc::blocking;
 use store_objects::wire::{
     Config, CreateConfigRequest, CreateSecretRequest, RemoveConfigRequest, RemoveSecretRequest,
     Secret, UpdateConfigRequest, UpdateSecretRequest,

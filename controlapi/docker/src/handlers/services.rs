@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use control_rpc::{blocking, warnings};
-use control_rules::runtime_name;
+use controlapi_rpc::{blocking, warnings};
+use controlapi_rules::runtime_name;
 use serde_json::json;
 use store_objects::IdSource;
 use store_objects::wire::container_spec::PullOptions;

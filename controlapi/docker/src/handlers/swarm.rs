@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
+use controlapi_rpc::statehouse::{CheckLockRequest, UnlockRequest};
 use store_objects::wire::{KeyRotation, UpdateClusterRequest};
 
 use super::respond;

@@ -4,7 +4,7 @@ use std::env::consts::{ARCH, OS};
 
 use axum::http::HeaderValue;
 use axum::response::{IntoResponse as _, Response};
-use control_rpc::split_host_port;
+use controlapi_rpc::split_host_port;
 use serde_json::{Value, json};
 use store_objects::wire::{Cluster, Node};
 

@@ -1,7 +1,7 @@
 //! `/tasks`.
 
 use axum::response::Response;
-use control_rpc::aside;
+use controlapi_rpc::aside;
 use prost::Message as _;
 use store_objects::wire::{ListTasksRequest, Service, Task, list_tasks_request};
 

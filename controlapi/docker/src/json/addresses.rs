@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use control_rules::is_address;
+use controlapi_rules::is_address;
 
 use super::read::FromJson;
 use super::value::Value;

@@ -1,6 +1,6 @@
 //! The cluster, which Docker calls the swarm.
 
-use control_authority::Certificate;
+use controlapi_authority::Certificate;
 use store_objects::wire::{
     CaConfig, Cluster, ClusterSpec, DispatcherConfig, EncryptionConfig, ExternalCa, JoinTokens,
     NodeTlsInfo, OrchestrationConfig, RaftConfig, RootCa, TaskDefaults,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use control_rules::PREDEFINED_LABEL;
+use controlapi_rules::PREDEFINED_LABEL;
 use store_objects::Annotated as _;
 use store_objects::wire::network_spec::ConfigFrom;
 use store_objects::wire::{Annotations, Driver, IpamConfig, IpamOptions, Network, NetworkSpec};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use control_import::{Error, read};
+use controlapi_import::{Error, read};
 use proposer::testing::{Random, for_each_seed};
 use store_objects::StoreObject;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-use control_import::{Error, Swarm, is_in_use, read};
+use controlapi_import::{Error, Swarm, is_in_use, read};
 use store_objects::StoreObject;
 
 fn releases() -> [PathBuf; 2] {

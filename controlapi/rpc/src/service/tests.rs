@@ -1,4 +1,4 @@
-//! A client that calls its server directly, for what the tests of `controlapi` do not use.
+//! A client that calls its server directly, for what the tests of `stated` do not use.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

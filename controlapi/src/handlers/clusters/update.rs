@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use control_rules::{Code, Invalid};
+use controlapi_rules::{Code, Invalid};
 use prost_types::Timestamp;
 use store_core::WriteTx;
 use store_objects::Orchestration;

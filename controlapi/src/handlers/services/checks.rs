@@ -1,6 +1,6 @@
 //! Checks a service's spec against the state.
 
-use control_rules::{self as validate, Invalid};
+use controlapi_rules::{self as validate, Invalid};
 use store_core::{Query, Read};
 use store_objects::service::PublishedPort;
 use store_objects::wire::port_config::PublishMode;

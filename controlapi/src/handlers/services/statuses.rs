@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use control_rules::Steps;
+use controlapi_rules::Steps;
 use store_core::{Read, Snapshot};
 use store_objects::phrases::CONSTRAINTS_NO_LONGER_MET;
 use store_objects::task::{self, state};

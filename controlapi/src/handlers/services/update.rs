@@ -3,7 +3,7 @@
 use std::mem;
 use std::time::SystemTime;
 
-use control_rules::Invalid;
+use controlapi_rules::Invalid;
 use prost::Message as _;
 use store_core::Read;
 use store_objects::wire::update_config::FailureAction;
@@ -49,7 +49,10 @@ impl Change {
         if self.rollback == i32::from(Rollback::Previous) {
             self.roll_back(state, &mut service)?;
         } else {
-            control_rules::added_constraints(&self.spec, stored.spec.as_deref().unwrap_or(&empty))?;
+            controlapi_rules::added_constraints(
+                &self.spec,
+                stored.spec.as_deref().unwrap_or(&empty),
+            )?;
             let spec = credentials::restored(&self.spec, stored)?;
             update_spec_at(state, &mut service, &spec, self.seen, self.now);
             drop_previous_if_full(&mut service, bytes_max)?;
@@ -69,7 +72,7 @@ impl Change {
         {
             return Err(Refusal::NetworksNotMigrated);
         }
-        control_rules::name_servers(&self.spec, Some(stored))?;
+        controlapi_rules::name_servers(&self.spec, Some(stored))?;
         checks::references(state, &self.spec)?;
         if self.spec.mode.as_ref().map(mem::discriminant)
             != stored.mode.as_ref().map(mem::discriminant)

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use control_rules::{self as validate, Steps};
+use controlapi_rules::{self as validate, Steps};
 use proposer::{Epoch, Peer, RequestError, RestoreError};
 use store_core::{CreateError, DeleteError, RuleError, Version};
 use store_objects::RuleViolation;

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use control_rpc::rotation::uses_next_root;
+use controlapi_rpc::rotation::uses_next_root;
 use store_objects::pairing::is_demoted_manager;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Cluster, Node};

@@ -4,7 +4,7 @@
 
 use std::mem::replace;
 
-use control_rpc::machine;
+use controlapi_rpc::machine;
 use store_objects::pairing::{is_demoted_manager, is_manager_process, manager_beside};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeRole, NodeSpec, NodeStatus, UpdateNodeRequest};

@@ -190,7 +190,7 @@ impl<'a> Needs<'a> {
 
 /// Returns warnings about a spec that cannot work.
 pub(crate) async fn warnings(client: &mut Client, spec: &ServiceSpec) -> Vec<String> {
-    let warnings = control_rpc::warnings::of_service(&mut client.control, spec).await;
+    let warnings = controlapi_rpc::warnings::of_service(&mut client.control, spec).await;
     warnings.iter().map(|warning| printable(warning)).collect()
 }
 

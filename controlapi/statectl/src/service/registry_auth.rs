@@ -7,7 +7,7 @@ use std::{env, fs};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
-use control_rpc::text;
+use controlapi_rpc::text;
 use serde_json::{Value, json};
 use store_objects::internal::image::{DEFAULT_REGISTRY, have_same_registry, split_registry};
 use store_objects::wire::ServiceSpec;

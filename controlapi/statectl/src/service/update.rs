@@ -49,7 +49,7 @@ impl Update {
         let edited = edit(&mut session.client, service, self.if_version, change).await?;
         let service = edited.object().clone();
         session.print_edited(edited)?;
-        if let Some(warning) = control_rpc::warnings::of_credentials(&wanted, &service) {
+        if let Some(warning) = controlapi_rpc::warnings::of_credentials(&wanted, &service) {
             session.note(&format!("warning: {warning}"))?;
         }
         after_change(session, &service, Goal::Spec, self.detach).await

@@ -8,7 +8,7 @@ mod tests;
 
 use std::time::Duration;
 
-use control_rpc::statehouse::VERSION_HEADER;
+use controlapi_rpc::statehouse::VERSION_HEADER;
 use store_objects::wire::{Version, WatchMessage, WatchRequest};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status, Streaming};

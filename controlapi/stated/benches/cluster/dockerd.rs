@@ -3,12 +3,12 @@
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
 
-use control_testing::docker::Api;
-use control_testing::network::{Network, address};
-use control_testing::until;
-use control_testing::usage::Usage;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::json;
+use stated_testing::docker::Api;
+use stated_testing::network::{Network, address};
+use stated_testing::until;
+use stated_testing::usage::Usage;
 use std::os::unix::process::CommandExt as _;
 use tempfile::TempDir;
 

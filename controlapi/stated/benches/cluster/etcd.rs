@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use control_testing::usage::Usage;
 use prost::Message;
+use stated_testing::usage::Usage;
 use tempfile::TempDir;
 use tonic::codegen::http::Uri;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use control_testing::Stated;
+use stated_testing::Stated;
 use store_objects::wire::node_status::State;
 use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_rpc::log_broker_client::LogBrokerClient;
-use control_testing::worker::{Credentials, Worker, certify, connect};
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use controlapi_rpc::log_broker_client::LogBrokerClient;
+use stated_testing::worker::{Credentials, Worker, certify, connect};
 use store_objects::wire::ListenSubscriptionsRequest;
 use store_objects::wire::node_spec::Availability;
 use tokio::sync::{Notify, Semaphore};

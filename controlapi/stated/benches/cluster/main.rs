@@ -114,7 +114,7 @@ fn main() {
     };
     setrlimit(Resource::Nofile, files).unwrap();
     // By default, each simulated worker would also compute a key on P-384, which no manager uses.
-    let provider = controlapi_manager::tls::provider();
+    let provider = stated_manager::tls::provider();
     provider.install_default().unwrap();
     // Before the runtime, whose threads must be in the site's network.
     let site = match options.against {

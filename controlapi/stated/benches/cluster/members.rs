@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use control_testing::create_config;
-use control_testing::managers::Manager;
-use control_testing::usage::Usage;
 use prost::Message;
+use stated_testing::create_config;
+use stated_testing::managers::Manager;
+use stated_testing::usage::Usage;
 use store_objects::wire::select_by::By;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{SelectBy, WatchActionKind, WatchRequest};

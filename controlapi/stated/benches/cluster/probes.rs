@@ -5,8 +5,8 @@
 
 use std::time::{Duration, Instant};
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::worker::{Worker, certify, connect};
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use stated_testing::worker::{Worker, certify, connect};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{GetNodeRequest, HeartbeatRequest};
 use tokio::runtime::Builder;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use control_testing::{replicated, service};
+use stated_testing::{replicated, service};
 use store_objects::wire::{CreateServiceRequest, ListServiceStatusesRequest, ServiceSpec};
 use tokio::time::sleep;
 

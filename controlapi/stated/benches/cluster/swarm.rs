@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use control_rpc::control_client::ControlClient;
-use control_testing::managers::{Host, Manager, are_complete, tokens};
-use control_testing::network::Network;
-use control_testing::usage::Usage;
-use control_testing::worker::{Credentials, certify, connect};
-use control_testing::{stated, until};
-use controlapi::server::root_certificate;
+use controlapi_rpc::control_client::ControlClient;
+use stated::server::root_certificate;
+use stated_testing::managers::{Host, Manager, are_complete, tokens};
+use stated_testing::network::Network;
+use stated_testing::usage::Usage;
+use stated_testing::worker::{Credentials, certify, connect};
+use stated_testing::{stated, until};
 use store_objects::wire::node_spec::Availability;
 use tonic::transport::Channel;
 

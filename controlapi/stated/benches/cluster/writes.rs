@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use control_testing::managers::{Host, Manager, start_three, tokens};
 use h2::RecvStream;
+use stated_testing::managers::{Host, Manager, start_three, tokens};
 use store_objects::wire::ListConfigsRequest;
 use tokio::runtime::Builder;
 use tokio::task::{JoinSet, spawn_blocking};

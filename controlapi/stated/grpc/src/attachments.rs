@@ -4,12 +4,12 @@
 
 use std::net::IpAddr;
 
-use control_core::plumbing::write_while_room;
-use control_core::{NodeRefusal, Refusal};
-use control_rpc::resource_allocator_server::ResourceAllocator;
-use control_rules::{Code, Invalid, request};
-use controlapi_manager::peer::Peer;
+use controlapi::internal::write_while_room;
+use controlapi::{NodeRefusal, Refusal};
+use controlapi_rpc::resource_allocator_server::ResourceAllocator;
+use controlapi_rules::{Code, Invalid, request};
 use orchestrator::is_attachment;
+use stated_manager::peer::Peer;
 use store_core::{Read as _, Store, WriteTx};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::task_spec::Runtime;

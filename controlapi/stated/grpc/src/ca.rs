@@ -8,8 +8,8 @@ mod signing;
 use std::fmt;
 use std::sync::Arc;
 
-use control_rpc::ca_server::Ca;
-use control_rpc::unlock_key::{self, KEPT_HEADER};
+use controlapi_rpc::ca_server::Ca;
+use controlapi_rpc::unlock_key::{self, KEPT_HEADER};
 use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::{
@@ -21,9 +21,9 @@ use tonic::{Request, Response, Status};
 pub use self::nodes::NodeCaService;
 pub(crate) use self::signing::run as sign_certificates;
 use crate::term;
-use control_core::Refusal;
-use control_core::plumbing::{MANAGERS, cluster_object};
-use controlapi_manager::autolock::{LOCKS_HEADER, Setting, mark_seen, unseen_key};
+use controlapi::Refusal;
+use controlapi::internal::{MANAGERS, cluster_object};
+use stated_manager::autolock::{LOCKS_HEADER, Setting, mark_seen, unseen_key};
 
 /// Serves `docker.swarmkit.v1.CA` from a store.
 pub struct CaService {

@@ -1,4 +1,4 @@
-//! The `docker.swarmkit.v1.Control` service of a store. It passes each request to the method of [`control_core::Control`] with its name.
+//! The `docker.swarmkit.v1.Control` service of a store. It passes each request to the method of [`controlapi::Control`] with its name.
 
 mod addresses;
 mod manager;
@@ -6,12 +6,12 @@ mod manager;
 use std::fmt;
 use std::path::PathBuf;
 
-use control_core::plumbing::Runtime as _;
-use control_core::{Control, Refusal};
-use control_rpc::control_server;
-use control_rpc::machine::{CONFIRMATION_HEADER, DEMOTE_HEADER, PROMOTE_HEADER, REMOVE_HEADER};
-use control_rpc::statehouse::ADDRESSES_HEADER;
-use controlapi_manager::cluster::Cluster;
+use controlapi::internal::Runtime as _;
+use controlapi::{Control, Refusal};
+use controlapi_rpc::control_server;
+use controlapi_rpc::machine::{CONFIRMATION_HEADER, DEMOTE_HEADER, PROMOTE_HEADER, REMOVE_HEADER};
+use controlapi_rpc::statehouse::ADDRESSES_HEADER;
+use stated_manager::cluster::Cluster;
 use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::{self, NodeRole};
@@ -91,7 +91,7 @@ fn header(headers: &MetadataMap, name: &str) -> Option<String> {
     Some(String::from_utf8_lossy(headers.get(name)?.as_bytes()).into_owned())
 }
 
-/// Says that the headers of [`control_rpc::machine`] were read.
+/// Says that the headers of [`controlapi_rpc::machine`] were read.
 fn confirmed<T>(mut response: Response<T>) -> Response<T> {
     response
         .metadata_mut()

@@ -22,9 +22,9 @@ mod tracker;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use controlapi_manager::addresses::{self, Resolved};
-use controlapi_manager::cluster::Cluster;
-use controlapi_manager::shutdown::Shutdown;
+use stated_manager::addresses::{self, Resolved};
+use stated_manager::cluster::Cluster;
+use stated_manager::shutdown::Shutdown;
 use store_core::Store;
 use store_objects::{IdSource, Orchestration};
 use tokio::sync::watch;

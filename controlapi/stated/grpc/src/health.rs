@@ -1,7 +1,7 @@
 //! The `docker.swarmkit.v1.Health` service: whether the server accepts requests.
 
-use control_rpc::health_server::Health;
-use controlapi_manager::shutdown::Shutdown;
+use controlapi_rpc::health_server::Health;
+use stated_manager::shutdown::Shutdown;
 use store_objects::wire::health_check_response::ServingStatus;
 use store_objects::wire::{HealthCheckRequest, HealthCheckResponse};
 use tonic::{Request, Response, Status};

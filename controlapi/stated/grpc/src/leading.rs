@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use control_rpc::blocking;
-use controlapi_manager::membership::Membership;
-use controlapi_manager::{network_keys, revocations};
+use controlapi_rpc::blocking;
 use futures_util::FutureExt as _;
+use stated_manager::membership::Membership;
+use stated_manager::{network_keys, revocations};
 use store_core::Store;
 use store_objects::{IdSource, Orchestration};
 use store_service::while_leading;

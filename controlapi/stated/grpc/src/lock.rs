@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use control_core::plumbing::cluster_object;
-use control_rpc::statehouse::lock_client::LockClient;
-use control_rpc::statehouse::lock_server::Lock;
-use control_rpc::statehouse::{CheckLockRequest, CheckLockResponse, UnlockRequest, UnlockResponse};
-use controlapi_manager::Manager;
-use controlapi_manager::autolock::{LEGACY_KEY_WARNING, Setting, UNSEEN_KEY_WARNING, unseen_key};
-use controlapi_manager::cluster::{Cluster, ManagerStatus};
+use controlapi::internal::cluster_object;
+use controlapi_rpc::statehouse::lock_client::LockClient;
+use controlapi_rpc::statehouse::lock_server::Lock;
+use controlapi_rpc::statehouse::{
+    CheckLockRequest, CheckLockResponse, UnlockRequest, UnlockResponse,
+};
+use stated_manager::Manager;
+use stated_manager::autolock::{LEGACY_KEY_WARNING, Setting, UNSEEN_KEY_WARNING, unseen_key};
+use stated_manager::cluster::{Cluster, ManagerStatus};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;

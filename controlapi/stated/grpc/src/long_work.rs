@@ -17,9 +17,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::available_parallelism;
 
-use control_core::plumbing::{Runtime, Value, Work};
-use control_core::{BoxFuture, Refusal};
-use control_rules::Steps;
+use controlapi::internal::{Runtime, Value, Work};
+use controlapi::{BoxFuture, Refusal};
+use controlapi_rules::Steps;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
@@ -93,7 +93,7 @@ impl Runtime for LongWork {
     }
 
     fn aside(&self, bytes: usize, work: &mut dyn FnMut()) {
-        control_rpc::aside(bytes, work);
+        controlapi_rpc::aside(bytes, work);
     }
 
     fn reserve(&self, bytes: usize) -> BoxFuture<'_, ()> {

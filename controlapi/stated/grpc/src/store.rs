@@ -16,14 +16,14 @@ use store_objects::Orchestration;
 use store_service::internal::TrackedState;
 use tonic::{Request, Response, Status, Streaming};
 
-use control_rpc::statehouse::store_server::Store as StoreRpc;
-use control_rpc::statehouse::{
+use controlapi_rpc::statehouse::store_server::Store as StoreRpc;
+use controlapi_rpc::statehouse::{
     DigestRequest, DigestResponse, FLUSH_OVERDUE_HEADER, NON_VOTER_HEADER, QUOTA_HEADER,
     RestoreRequest, RestoreResponse, SaveRequest, SaveResponse, StatusRequest, StatusResponse,
 };
 
 pub use self::backup::BackupService;
-use controlapi_manager::cluster::Cluster;
+use stated_manager::cluster::Cluster;
 
 use self::digest::digest_at;
 use super::streams::{End, Messages, messages};

@@ -2,7 +2,7 @@
 
 use std::pin::Pin;
 
-use control_core::{NodeRefusal, Refusal};
+use controlapi::{NodeRefusal, Refusal};
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

@@ -3,7 +3,7 @@
 //! A forwarded request may wait on the leader: for its message, for memory, or for the writer lock. Its sender may meanwhile have given up,
 //! and have read under another leader that nothing happened. So each transaction of a request begins with [`check`].
 
-use control_core::Refusal;
+use controlapi::Refusal;
 use proposer::{AbortReason, Term};
 use store_core::Store;
 use store_objects::Orchestration;
@@ -57,7 +57,7 @@ pub(crate) fn check() -> Result<(), Refusal> {
 pub(crate) mod tests {
     use std::sync::Arc;
 
-    use control_rpc::control_server::Control as _;
+    use controlapi_rpc::control_server::Control as _;
     use proposer::{DropOutcome, Faulty, Loopback, Plan};
     use store_objects::wire::{Annotations, ConfigSpec, CreateConfigRequest};
     use tonic::Request;
@@ -108,7 +108,7 @@ pub(crate) mod tests {
         let waiting = create();
         elect();
         let refused = waiting.await.unwrap_err().into_http::<()>();
-        assert!(control_core::plumbing::is_without_leader(refused.headers()));
+        assert!(controlapi::internal::is_without_leader(refused.headers()));
         create().await.expect("the name is free");
     }
 }

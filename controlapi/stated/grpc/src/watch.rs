@@ -22,10 +22,10 @@ use std::fmt;
 use std::pin::Pin;
 use std::time::Duration;
 
-use control_core::Refusal;
-use control_rpc::statehouse::VERSION_HEADER;
-use control_rpc::watch_server::Watch;
-use controlapi_manager::shutdown::Shutdown;
+use controlapi::Refusal;
+use controlapi_rpc::statehouse::VERSION_HEADER;
+use controlapi_rpc::watch_server::Watch;
+use stated_manager::shutdown::Shutdown;
 use store_core::{Store, Subscription, Version, Watch as StoreWatch};
 use store_objects::Orchestration;
 use store_objects::wire::{WatchMessage, WatchRequest};

@@ -8,9 +8,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_core::Refusal;
-use control_core::plumbing::{MANAGERS, UNSEEN, cluster_object};
-use control_rpc::blocking;
+use controlapi::Refusal;
+use controlapi::internal::{MANAGERS, UNSEEN, cluster_object};
+use controlapi_rpc::blocking;
 use proposer::Key;
 use proposer_journal::Journal;
 use proposer_journal::internal::{Mode, Vault};

@@ -5,7 +5,7 @@ use std::future::pending;
 use std::io;
 use std::time::Duration;
 
-use control_rpc::blocking;
+use controlapi_rpc::blocking;
 use store_core::{EachError, FailedItem, Store, WriteTx};
 use store_objects::Orchestration;
 use tokio::task::JoinSet;

@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
-use control_authority::new_root;
-use control_core::CLUSTER_NAME;
-use control_core::plumbing::cluster_object;
-use control_rules::PREDEFINED_LABEL;
+use controlapi::CLUSTER_NAME;
+use controlapi::internal::cluster_object;
+use controlapi_authority::new_root;
+use controlapi_rules::PREDEFINED_LABEL;
 use store_core::{CreateError, Query, Read, Store, TransactionError, UpdateError};
 use store_objects::wire::{
     Annotations, CaConfig, Cluster, ClusterSpec, DispatcherConfig, Driver, IpamOptions, Network,

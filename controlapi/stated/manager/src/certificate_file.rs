@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use control_authority::Credentials;
+use controlapi_authority::Credentials;
 use proposer::internal::files::flush_dir;
 use proposer_journal::internal::Vault;
 

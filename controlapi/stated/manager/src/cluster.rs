@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_authority::{Credentials, MANAGER};
+use controlapi_authority::{Credentials, MANAGER};
 use futures_util::future::BoxFuture;
 use proposer_raft::{Leadership, Raft};
 use store_core::Changes;

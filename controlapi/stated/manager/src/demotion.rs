@@ -13,10 +13,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fs, io};
 
-use control_core::NodeRefusal;
-use control_core::plumbing::{demoted_in, is_demoted, is_revoked, is_to_be_worker};
-use control_rpc::blocking;
-use control_rpc::health_client::HealthClient;
+use controlapi::NodeRefusal;
+use controlapi::internal::{demoted_in, is_demoted, is_revoked, is_to_be_worker};
+use controlapi_rpc::blocking;
+use controlapi_rpc::health_client::HealthClient;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _, stream};
 use proposer_journal::internal::Vault;

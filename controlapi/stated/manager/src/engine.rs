@@ -14,7 +14,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use control_rpc::SocketAddress;
+use controlapi_rpc::SocketAddress;
 use hyper::Method;
 use hyper::client::conn::http1::SendRequest;
 use serde::{Deserialize, Serialize};

@@ -9,12 +9,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_authority::{Credentials, MANAGER, is_token_of, signing_request};
-use control_rpc::ca_client::CaClient;
-use control_rpc::control_client::ControlClient;
-use control_rpc::node_ca_client::NodeCaClient;
-use control_rpc::statehouse::StatusRequest;
-use control_rpc::statehouse::store_client::StoreClient;
+use controlapi_authority::{Credentials, MANAGER, is_token_of, signing_request};
+use controlapi_rpc::ca_client::CaClient;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::node_ca_client::NodeCaClient;
+use controlapi_rpc::statehouse::StatusRequest;
+use controlapi_rpc::statehouse::store_client::StoreClient;
 use futures_util::future::BoxFuture;
 use proposer::Key;
 use proposer_raft::RequestError;
@@ -154,7 +154,7 @@ pub async fn certificate(address: &str, token: &str) -> Result<Credentials, Join
 /// Returns the key with which the cluster's managers encrypt their directories, if they do.
 pub async fn unlock_key(address: &str, own: &Credentials) -> Result<Option<Key>, JoinError> {
     let answer = CaClient::new(connect_as(own, address).await?)
-        .get_unlock_key(control_rpc::unlock_key::request(None))
+        .get_unlock_key(controlapi_rpc::unlock_key::request(None))
         .await;
     let answer = answer.map_err(|status| rejected(address, &status))?;
     let key = <[u8; 32]>::try_from(&*answer.get_ref().unlock_key).ok();

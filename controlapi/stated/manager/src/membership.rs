@@ -15,11 +15,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_core::plumbing::{is_removal_of, is_revoked, remove_node, write_while_room};
-use control_core::{NodeRefusal, Refusal};
-use control_rpc::raft_membership_client::RaftMembershipClient;
-use control_rpc::raft_membership_server::RaftMembership;
-use control_rpc::split_host_port;
+use controlapi::internal::{is_removal_of, is_revoked, remove_node, write_while_room};
+use controlapi::{NodeRefusal, Refusal};
+use controlapi_rpc::raft_membership_client::RaftMembershipClient;
+use controlapi_rpc::raft_membership_server::RaftMembership;
+use controlapi_rpc::split_host_port;
 use futures_util::future::BoxFuture;
 use proposer::AbortReason;
 use proposer_raft::{MemberStatus, RequestError};

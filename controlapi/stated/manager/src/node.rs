@@ -1,7 +1,7 @@
 //! Managers as nodes: each `stated` of a cluster has a node object, but runs no engine.
 
-use control_authority::{Credentials, Issuer};
-use control_core::plumbing::cluster_object;
+use controlapi::internal::cluster_object;
+use controlapi_authority::{Credentials, Issuer};
 use rustix::system::uname;
 use store_core::Read;
 use store_objects::Orchestration;

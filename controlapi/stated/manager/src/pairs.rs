@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-use control_core::plumbing::shortened;
+use controlapi::internal::shortened;
 use store_core::Read;
 use store_objects::pairing::{
     self, DOCKER_SOCKET_KEY, ENGINE_LABEL, FORMER_ADDRESSES_LABEL, LOCAL_ADDRESSES_LABEL,

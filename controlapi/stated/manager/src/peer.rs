@@ -3,8 +3,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use control_authority::Identity;
-use control_core::NodeRefusal;
+use controlapi::NodeRefusal;
+use controlapi_authority::Identity;
 use tonic::Request;
 
 /// A node of this cluster that has proved its identity. Requests carry it as an extension.

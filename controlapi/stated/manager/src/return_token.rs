@@ -6,8 +6,8 @@
 //! Nothing is stored: the token is derived from the managers' join token, the node's ID and its last signing request. So only managers can
 //! compute it, and it works once.
 
-use control_authority::{derived_token, is_same_token};
-use control_core::plumbing::cluster_object;
+use controlapi::internal::cluster_object;
+use controlapi_authority::{derived_token, is_same_token};
 use store_core::Read;
 use store_objects::Orchestration;
 use store_objects::wire::Node;

@@ -1,9 +1,9 @@
-//! The leader's loop that moves waiting revocations into the cluster's list, and deletes ended ones. `control-core` explains both.
+//! The leader's loop that moves waiting revocations into the cluster's list, and deletes ended ones. `controlapi` explains both.
 
 use std::mem::replace;
 use std::time::Duration;
 
-use control_core::plumbing::{forget_records, has_records, list_records};
+use controlapi::internal::{forget_records, has_records, list_records};
 use store_core::Store;
 use store_objects::Orchestration;
 use tokio::time::sleep;
@@ -43,7 +43,7 @@ pub async fn keep_listed(store: Store<Orchestration>) {
 
 #[cfg(test)]
 mod tests {
-    use control_core::plumbing::is_revoked;
+    use controlapi::internal::is_revoked;
     use proposer::Loopback;
     use store_objects::IdSource;
     use store_objects::wire::Extension;

@@ -11,9 +11,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use control_authority::{Credentials, Identity, Issuer, MANAGER};
-use control_core::plumbing::cluster_object;
-use control_core::{NodeRefusal, RoleProblem};
+use controlapi::internal::cluster_object;
+use controlapi::{NodeRefusal, RoleProblem};
+use controlapi_authority::{Credentials, Identity, Issuer, MANAGER};
 use proposer_journal::internal::Vault;
 use proposer_raft::{Connection, TransportFuture};
 use prost_types::Timestamp;

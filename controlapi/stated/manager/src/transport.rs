@@ -4,8 +4,8 @@ use std::io;
 use std::os::fd::AsFd as _;
 use std::sync::Arc;
 
-use control_authority::{Identity, MANAGER};
-use control_core::{NodeRefusal, RoleProblem};
+use controlapi::{NodeRefusal, RoleProblem};
+use controlapi_authority::{Identity, MANAGER};
 use proposer_raft::internal::Connector;
 use proposer_raft::{Connection, Transport, TransportFuture};
 use rustls::pki_types::ServerName;

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, Once, OnceLock};
 
-use controlapi_manager::addresses::Advertised;
-use controlapi_manager::cluster::Cluster;
-use controlapi_manager::peer::{DIALLED_HEADER, Peer, REACHED_HEADER};
+use stated_manager::addresses::Advertised;
+use stated_manager::cluster::Cluster;
+use stated_manager::peer::{DIALLED_HEADER, Peer, REACHED_HEADER};
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderValue, Request};
 

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use controlapi_manager::peer::Peer;
-use controlapi_services::clients::{Client, Clients};
+use stated_grpc::clients::{Client, Clients};
+use stated_manager::peer::Peer;
 use tokio::net::UnixStream;
 
 /// The other end of a connection.

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use controlapi_services::clients::{Client, Clients, InProgress};
+use stated_grpc::clients::{Client, Clients, InProgress};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 /// One of the connections that a listener may have. Dropping it lets the listener accept another one.

@@ -1,4 +1,4 @@
-//! Serves Docker's HTTP API on a socket of its own. The crate `control-docker` translates; this file owns the connections.
+//! Serves Docker's HTTP API on a socket of its own. The crate `controlapi-docker` translates; this file owns the connections.
 //!
 //! Each connection gets a gRPC connection to this server, in memory. So its requests take the same path as all others.
 //!
@@ -14,17 +14,17 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use control_docker::{BodyLimits, Change, DockerApi, RawStream, Reply, RequestFilter};
-use controlapi_manager::demotion::Demotion;
-use controlapi_manager::shutdown::{self, Shutdown, ShutdownTrigger};
-use controlapi_services::clients::Call;
-use controlapi_services::store::quota_warning;
+use controlapi_docker::{BodyLimits, Change, DockerApi, RawStream, Reply, RequestFilter};
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
+use stated_grpc::clients::Call;
+use stated_grpc::store::quota_warning;
+use stated_manager::demotion::Demotion;
+use stated_manager::shutdown::{self, Shutdown, ShutdownTrigger};
 use store_core::Store;
 use store_objects::Orchestration;
 use tokio::io::{DuplexStream, duplex};

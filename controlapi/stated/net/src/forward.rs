@@ -33,8 +33,8 @@ mod sendable;
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_rpc::Freshness;
-use control_rpc::statehouse::VERSION_HEADER;
+use controlapi_rpc::Freshness;
+use controlapi_rpc::statehouse::VERSION_HEADER;
 use proposer::{AbortReason, Peer, Term};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
@@ -44,13 +44,13 @@ use tonic::body::Body;
 use tonic::codegen::http::{HeaderValue, Request, Response};
 
 pub(super) use self::caller_headers::take_caller;
-use control_core::Refusal;
-use control_core::plumbing::{is_of_other_cluster, is_without_leader, unreadable};
-use controlapi_manager::cluster::{Cluster, Leader, ManagerStatus};
-use controlapi_manager::demotion::Demotion;
-use controlapi_manager::member_name::full_address;
-use controlapi_manager::shutdown::Shutdown;
-use controlapi_services::term::Validity;
+use controlapi::Refusal;
+use controlapi::internal::{is_of_other_cluster, is_without_leader, unreadable};
+use stated_grpc::term::Validity;
+use stated_manager::cluster::{Cluster, Leader, ManagerStatus};
+use stated_manager::demotion::Demotion;
+use stated_manager::member_name::full_address;
+use stated_manager::shutdown::Shutdown;
 
 use self::connections::Connections;
 use self::sendable::Sendable;

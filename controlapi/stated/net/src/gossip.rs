@@ -12,9 +12,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use controlapi_manager::addresses::is_local;
-use controlapi_manager::gossip::HEAD_START;
 use futures_util::FutureExt as _;
+use stated_manager::addresses::is_local;
+use stated_manager::gossip::HEAD_START;
 use store_core::{Change, Event, Followed, Query, Read as _, Store, Watch};
 use store_objects::wire::Node;
 use store_objects::wire::node_status::State;

@@ -8,12 +8,12 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 
-use controlapi_manager::cluster::{Cluster, STREAM_WINDOW, WINDOW_MAX};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use hyper::body::Incoming;
 use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use stated_manager::cluster::{Cluster, STREAM_WINDOW, WINDOW_MAX};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::body::Body;

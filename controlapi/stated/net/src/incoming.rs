@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use controlapi_services::clients::{Capacity, Client, Clients};
 use futures_util::FutureExt as _;
+use stated_grpc::clients::{Capacity, Client, Clients};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep, timeout};

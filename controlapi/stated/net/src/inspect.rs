@@ -8,8 +8,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 
 use axum::middleware::{Next, from_fn};
-use control_core::plumbing::Public;
-use controlapi_manager::demotion::Demotion;
+use controlapi::internal::Public;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper::Request;
@@ -20,6 +19,7 @@ use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
 use serde::Serialize;
 use serde_json::{Value, json};
+use stated_manager::demotion::Demotion;
 use store_core::Store;
 use store_inspect::Inspector;
 use store_objects::{Annotated, Id, IdSource, Orchestration, for_kinds, wire};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::value_parser;
-use controlapi_services::clients::Capacity;
+use stated_grpc::clients::Capacity;
 
 use super::open_files;
 use super::swarmkit_errors::REQUEST_BYTES_MAX;

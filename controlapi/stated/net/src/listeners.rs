@@ -6,8 +6,8 @@ use std::os::unix::net::UnixListener;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use controlapi_manager::tls::Tls;
-use controlapi_services::clients::Capacity;
+use stated_grpc::clients::Capacity;
+use stated_manager::tls::Tls;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, UnixListenerStream};

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use control_rpc::Freshness;
-use controlapi_manager::cluster::{Cluster, Leader};
+use controlapi_rpc::Freshness;
 use proposer::AbortReason;
+use stated_manager::cluster::{Cluster, Leader};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
 use tokio::time::{Instant, sleep};

@@ -5,12 +5,12 @@
 
 use std::{fs, io};
 
-use controlapi_manager::cluster::{Cluster, Leader};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
+use stated_manager::cluster::{Cluster, Leader};
 use store_core::Store;
 use store_inspect::Metrics;
 use store_objects::Orchestration;

@@ -5,9 +5,6 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use controlapi_manager::cluster::{Cluster, Leader};
-use controlapi_manager::demotion::Demotion;
-use controlapi_manager::shutdown::Shutdown;
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
@@ -16,6 +13,9 @@ use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use prometheus_client::metrics::family::Family;
+use stated_manager::cluster::{Cluster, Leader};
+use stated_manager::demotion::Demotion;
+use stated_manager::shutdown::Shutdown;
 use store_core::{Store, StoreOptions};
 use store_objects::Orchestration;
 

@@ -9,9 +9,9 @@ mod response_body;
 use std::mem::take;
 use std::sync::{Arc, Mutex};
 
-use control_authority::MANAGER;
-use controlapi_manager::cluster::{STREAM_WINDOW, WINDOW_MAX};
-use controlapi_services::clients::{Call, Class, Client, InProgress};
+use controlapi_authority::MANAGER;
+use stated_grpc::clients::{Call, Class, Client, InProgress};
+use stated_manager::cluster::{STREAM_WINDOW, WINDOW_MAX};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::body::Body;

@@ -3,14 +3,14 @@
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use control_core::Refusal;
-use controlapi_manager::demotion::Demotion;
+use controlapi::Refusal;
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
 use http_body::{Frame, SizeHint};
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, Response, StatusCode};
 use serde_json::json;
+use stated_manager::demotion::Demotion;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Bytes;

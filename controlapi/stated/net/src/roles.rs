@@ -8,13 +8,13 @@
 use std::mem::take;
 use std::sync::Arc;
 
-use control_authority::MANAGER;
-use control_core::plumbing::{cluster_object, is_demoted, is_revoked};
-use control_core::{NodeRefusal, Refusal, RoleProblem};
-use controlapi_manager::cluster::{Cluster, Leader};
-use controlapi_manager::demotion::Demotion;
-use controlapi_manager::peer::Peer;
+use controlapi::internal::{cluster_object, is_demoted, is_revoked};
+use controlapi::{NodeRefusal, Refusal, RoleProblem};
+use controlapi_authority::MANAGER;
 use http_body::Frame;
+use stated_manager::cluster::{Cluster, Leader};
+use stated_manager::demotion::Demotion;
+use stated_manager::peer::Peer;
 use store_core::{Read as _, Store};
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::Node;

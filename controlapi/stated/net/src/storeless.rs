@@ -8,14 +8,16 @@ use std::os::unix::net::UnixListener;
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_rpc::statehouse::lock_server::{Lock, LockServer};
-use control_rpc::statehouse::{CheckLockRequest, CheckLockResponse, UnlockRequest, UnlockResponse};
-use control_rpc::unlock_key::{self, LOCKED};
-use controlapi_manager::cluster::Cluster;
-use controlapi_manager::shutdown::{self, ShutdownTrigger};
+use controlapi_rpc::statehouse::lock_server::{Lock, LockServer};
+use controlapi_rpc::statehouse::{
+    CheckLockRequest, CheckLockResponse, UnlockRequest, UnlockResponse,
+};
+use controlapi_rpc::unlock_key::{self, LOCKED};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use proposer::Key;
+use stated_manager::cluster::Cluster;
+use stated_manager::shutdown::{self, ShutdownTrigger};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status};

@@ -200,10 +200,10 @@ impl AsyncWrite for LocalStream {
 
 #[cfg(test)]
 mod tests {
-    use controlapi_manager::join::Untrusted;
-    use controlapi_manager::tls::provider;
     use rustls::ClientConfig;
     use rustls::pki_types::ServerName;
+    use stated_manager::join::Untrusted;
+    use stated_manager::tls::provider;
     use tokio_rustls::TlsConnector;
 
     use super::*;

@@ -5,7 +5,7 @@
 //! the method does not exist. Texts of all errors are also shortened to fit into a header. Everything else passes
 //! unchanged.
 
-use control_core::plumbing::{TEXT_BYTES_MAX, shortened};
+use controlapi::internal::{TEXT_BYTES_MAX, shortened};
 use tonic::codegen::http::{HeaderMap, HeaderValue, Uri};
 use tonic::{Code, Status};
 

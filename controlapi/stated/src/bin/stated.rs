@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
 
-use controlapi::internal::{RunError, Settings, run};
 use mimalloc::MiMalloc;
+use stated::internal::{RunError, Settings, run};
 
 /// Gives memory back after large deletions, and takes less time per request than the allocator of glibc.
 #[global_allocator]

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use control_core::plumbing::cluster_object;
+use controlapi::internal::cluster_object;
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{Cluster, Network};
 use store_objects::{Id, Orchestration, Subnet, defaults};

@@ -6,11 +6,11 @@
 use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
 
-use control_authority::is_token_of;
-use control_rpc::split_host_port;
-use controlapi_manager::join::JoinError;
-use controlapi_server::remote::{RemoteError, is_reachable};
-use controlapi_server::socket::check_length;
+use controlapi_authority::is_token_of;
+use controlapi_rpc::split_host_port;
+use stated_manager::join::JoinError;
+use stated_net::remote::{RemoteError, is_reachable};
+use stated_net::socket::check_length;
 
 use super::error::RunError;
 use super::settings::Settings;

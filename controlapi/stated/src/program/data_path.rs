@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use control_core::plumbing::{Public as _, cluster_object};
+use controlapi::internal::{Public as _, cluster_object};
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{Cluster, Node, NodeRole};
 use store_objects::{Id, Orchestration};

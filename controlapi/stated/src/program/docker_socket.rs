@@ -5,9 +5,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::UnixListener;
 use std::path::{self, Path, PathBuf};
 
-use control_rpc::SocketAddress;
-use controlapi_server::docker::DockerSocket;
-use controlapi_server::socket::{self, SocketFile};
+use controlapi_rpc::SocketAddress;
+use stated_net::docker::DockerSocket;
+use stated_net::socket::{self, SocketFile};
 
 use super::error::RunError;
 use super::inherited_socket::{self, Inherited};

@@ -5,16 +5,16 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use control_core::Refusal;
-use control_rpc::NoDefaultPath;
-use controlapi_manager::bootstrap::BootstrapError;
-use controlapi_manager::engine::EngineError;
-use controlapi_manager::join::JoinError;
-use controlapi_manager::tls::TlsError;
-use controlapi_server::remote::RemoteError;
-use controlapi_server::socket::BindError;
+use controlapi::Refusal;
+use controlapi_rpc::NoDefaultPath;
 use proposer::{RestoreError, StartError};
 use proposer_journal::internal::ADVICE;
+use stated_manager::bootstrap::BootstrapError;
+use stated_manager::engine::EngineError;
+use stated_manager::join::JoinError;
+use stated_manager::tls::TlsError;
+use stated_net::remote::RemoteError;
+use stated_net::socket::BindError;
 use store_core::TransactionError;
 
 pub(super) const WRONG_KEY: &str = "the unlock key is wrong; a manager that was down while the key was rotated needs the previous one";

@@ -5,12 +5,12 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use control_authority::{Credentials, Issuer};
-use controlapi_manager::certificate_file;
-use controlapi_manager::member_name::member_id;
+use controlapi_authority::{Credentials, Issuer};
 use proposer::StartError;
 use proposer_journal::internal::{Vault, advise, damaged, failed};
 use proposer_raft::{MemberStatus, Storage};
+use stated_manager::certificate_file;
+use stated_manager::member_name::member_id;
 use store_objects::wire::Cluster;
 
 use super::error::RunError;

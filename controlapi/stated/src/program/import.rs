@@ -18,14 +18,14 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::net::SocketAddr;
 use std::path::Path;
 
-use control_authority::Credentials;
-use control_core::plumbing::cluster_object;
-use control_import::{Swarm, is_in_use};
-use control_rpc::SocketAddress;
-use controlapi_manager::bootstrap::bootstrap;
-use controlapi_server::socket::for_shell;
+use controlapi::internal::cluster_object;
+use controlapi_authority::Credentials;
+use controlapi_import::{Swarm, is_in_use};
+use controlapi_rpc::SocketAddress;
 use proposer::{Key, Loopback, Version};
 use serde_json::Value;
+use stated_manager::bootstrap::bootstrap;
+use stated_net::socket::for_shell;
 use store_core::{Snapshot, Store, StoreOptions};
 use store_objects::{IdSource, Orchestration, StoreObject};
 
@@ -123,7 +123,7 @@ pub(super) fn restore(settings: &Settings, backup: &Path) -> Result<(), RunError
 fn read(source: &Path, key: Option<&[u8; 32]>, is_running: bool) -> Result<Swarm, RunError> {
     let mut shown = None;
     let mut attempt = || {
-        control_import::read(source, key, |progress| {
+        controlapi_import::read(source, key, |progress| {
             let percent = progress.bytes * 100 / progress.total_bytes.max(1);
             if shown.replace(percent) != Some(percent) {
                 show_progress(&format!("reading the swarm: {percent} %"));
@@ -136,10 +136,10 @@ fn read(source: &Path, key: Option<&[u8; 32]>, is_running: bool) -> Result<Swarm
     }
     show_progress("");
     swarm.map_err(|error| match error {
-        control_import::Error::Locked => refused(format!(
+        controlapi_import::Error::Locked => refused(format!(
             "{error}; add --unlock-key-file FILE, which may be /dev/stdin"
         )),
-        control_import::Error::Worker(_) if kept_as(source).exists() => refused(format!(
+        controlapi_import::Error::Worker(_) if kept_as(source).exists() => refused(format!(
             "{} was imported already, and its engine is a worker now; start the server, or go back as docs/migrating.md describes",
             source.display()
         )),

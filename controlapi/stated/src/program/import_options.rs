@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use control_rpc::SocketAddress;
+use controlapi_rpc::SocketAddress;
 
 /// Take over a swarm: turn the directory of a stopped Docker manager into a state directory
 ///

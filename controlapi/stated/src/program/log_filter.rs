@@ -6,7 +6,7 @@ use tracing_subscriber::filter::LevelFilter;
 use super::error::RunError;
 
 /// The crates that log, and whose names are one word. A filter can name them without a level.
-const CRATES: [&str; 10] = [
+const CRATES: [&str; 11] = [
     "axum",
     "controlapi",
     "h2",
@@ -15,15 +15,9 @@ const CRATES: [&str; 10] = [
     "orchestrator",
     "proposer",
     "rustls",
+    "stated",
     "tonic",
     "tower",
-];
-
-/// The modules that contain the handlers of `control-core`, as a filter sees them.
-const AROUND_HANDLERS: [&str; 3] = [
-    "controlapi",
-    "controlapi::services",
-    "controlapi::services::control",
 ];
 
 /// Returns the filter that a text means. With a mistyped level, the default level applies.
@@ -34,7 +28,7 @@ pub(super) fn parse(text: &str) -> Result<EnvFilter, RunError> {
         ""
     };
     let directives: Vec<_> = text.split(',').map(with_our_level).collect();
-    let directives = with_crate_names(&directives.join(","));
+    let directives = directives.join(",");
     // The consensus engine repeats its warnings as long as a manager is away. The member logs that once a minute.
     let filter = EnvFilter::try_new(format!("{default}openraft=off,{directives}"));
     filter.map_err(|error| RunError::Filter(error.to_string()))
@@ -67,28 +61,6 @@ fn with_our_level(directive: &str) -> String {
     }
 }
 
-/// Lets a filter name the parts of the server as modules of `controlapi`, although they are crates.
-///
-/// A target matches by its beginning, so `controlapi` covers `controlapi_server` by itself, but not `control_core`.
-fn with_crate_names(filter: &str) -> String {
-    let mut directives = Vec::new();
-    for directive in filter.split(',') {
-        let mut renamed = directive.to_owned();
-        for part in ["manager", "server", "services"] {
-            renamed = renamed.replace(
-                &format!("controlapi::{part}"),
-                &format!("controlapi_{part}"),
-            );
-        }
-        directives.push(renamed);
-        let (target, level) = directive.split_once('=').unwrap_or((directive, "trace"));
-        if AROUND_HANDLERS.contains(&target) {
-            directives.push(format!("control_core={level}"));
-        }
-    }
-    directives.join(",")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,25 +78,6 @@ mod tests {
             let expected = EnvFilter::new(format!("openraft=off,{meaning}"));
             assert_eq!(parse(text).unwrap().to_string(), expected.to_string());
             assert_eq!(check(text).is_ok(), is_valid, "{text}");
-        }
-    }
-
-    #[test]
-    fn modules_become_crates_and_other_targets_stay() {
-        for (given, expected) in [
-            ("info,h2=off", "info,h2=off"),
-            ("controlapi=warn", "controlapi=warn,control_core=warn"),
-            ("controlapi::program=debug", "controlapi::program=debug"),
-            (
-                "info,controlapi::server::forward=debug",
-                "info,controlapi_server::forward=debug",
-            ),
-            (
-                "controlapi::services",
-                "controlapi_services,control_core=trace",
-            ),
-        ] {
-            assert_eq!(with_crate_names(given), expected);
         }
     }
 }

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use controlapi_manager::cluster::{Cluster, Leader};
-use controlapi_services::store::quota_warning;
 use proposer::AbortReason;
+use stated_grpc::store::quota_warning;
+use stated_manager::cluster::{Cluster, Leader};
 use store_core::Store;
 use store_objects::Orchestration;
 use tokio::time::sleep;

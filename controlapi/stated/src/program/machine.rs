@@ -3,12 +3,12 @@
 use std::future::pending;
 use std::sync::Arc;
 
-use controlapi_manager::Manager;
-use controlapi_manager::engine::{Engine, Keeper, Rejoin, Swarm};
-use controlapi_manager::pairs::Claim;
-use controlapi_server::gossip;
-use controlapi_server::socket::SocketFile;
 use proposer_journal::internal::Vault;
+use stated_manager::Manager;
+use stated_manager::engine::{Engine, Keeper, Rejoin, Swarm};
+use stated_manager::pairs::Claim;
+use stated_net::gossip;
+use stated_net::socket::SocketFile;
 use store_core::{Read as _, Store};
 use store_objects::wire::Node;
 use store_objects::{Id, Orchestration};

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use control_docker::{ChangeError, Init, Reply};
-use controlapi_server::remote::Remote;
+use controlapi_docker::{ChangeError, Init, Reply};
 use proposer_journal::internal::Vault;
+use stated_net::remote::Remote;
 
 /// The next thing that the process does.
 pub(super) enum Phase {

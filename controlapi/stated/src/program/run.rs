@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::CommandFactory as _;
-use control_rpc::{SocketAddress, defaults};
-use controlapi_manager::cluster::{Cluster, Leader};
-use controlapi_server::inspect::InspectPort;
-use controlapi_server::{open_files, serve_as, socket};
-use controlapi_services::leading::Duties;
+use controlapi_rpc::{SocketAddress, defaults};
 use futures_util::FutureExt as _;
+use stated_grpc::leading::Duties;
+use stated_manager::cluster::{Cluster, Leader};
+use stated_net::inspect::InspectPort;
+use stated_net::{open_files, serve_as, socket};
 use store_core::Store;
 use store_objects::Orchestration;
 use tokio::runtime::{Builder, Runtime};

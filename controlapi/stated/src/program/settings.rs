@@ -10,12 +10,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgAction, Parser, value_parser};
-use control_rpc::{NoDefaultPath, SocketAddress, defaults};
-use controlapi_manager::engine::JoinOptions;
-use controlapi_server::limits::Limits;
-use controlapi_server::monitoring::MonitoringPort;
-use controlapi_server::remote::{Remote, RemoteError};
-use controlapi_server::socket::{self, Group, SocketFile};
+use controlapi_rpc::{NoDefaultPath, SocketAddress, defaults};
+use stated_manager::engine::JoinOptions;
+use stated_net::limits::Limits;
+use stated_net::monitoring::MonitoringPort;
+use stated_net::remote::{Remote, RemoteError};
+use stated_net::socket::{self, Group, SocketFile};
 use store_core::Store;
 use store_objects::Orchestration;
 

@@ -28,10 +28,10 @@ use std::future::pending;
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
-use control_docker::{Change, ChangeError};
-use controlapi_manager::certificate_file;
-use controlapi_server::socket::for_shell;
-use controlapi_server::storeless::Reason;
+use controlapi_docker::{Change, ChangeError};
+use stated_manager::certificate_file;
+use stated_net::socket::for_shell;
+use stated_net::storeless::Reason;
 
 use self::enrollment::Step;
 pub(super) use self::enrollment::{Enrollment, enrolled, entered};

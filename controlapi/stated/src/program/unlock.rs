@@ -5,14 +5,14 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use control_rpc::unlock_key::{self, LOCKED, TEXT_BYTES_MAX};
-use controlapi_manager::autolock::UNSEEN_KEY_WARNING;
-use controlapi_manager::{certificate_file, demotion, previous_keys};
-use controlapi_server::socket;
-use controlapi_server::storeless::Reason;
+use controlapi_rpc::unlock_key::{self, LOCKED, TEXT_BYTES_MAX};
 use proposer::{Key, StartError};
 use proposer_journal::internal::{Vault, advise, failed};
 use proposer_raft::Storage;
+use stated_manager::autolock::UNSEEN_KEY_WARNING;
+use stated_manager::{certificate_file, demotion, previous_keys};
+use stated_net::socket;
+use stated_net::storeless::Reason;
 
 use super::error::{RunError, WRONG_KEY};
 use super::phase::{Phase, Start};

@@ -203,7 +203,7 @@ pub fn docker_version() -> Option<u32> {
 }
 
 fn fixtures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../docker/tests/fixtures")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docker/tests/fixtures")
 }
 
 /// Returns the values in a file of the fixtures, which has one on each line.

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use control_rpc::Freshness;
-use control_rpc::control_client::ControlClient;
+use controlapi_rpc::Freshness;
+use controlapi_rpc::control_client::ControlClient;
 use store_objects::wire::raft_member_status::Reachability;
 use store_objects::wire::{
     JoinTokens, ListClustersRequest, ListNodesRequest, ListServicesRequest, Node,

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::spawn;
 
-/// Returns the path of `stated`. Outside the package `controlapi`, the first call builds the program if it is outdated.
+/// Returns the path of `stated`. Outside the tests of its package, the first call builds the program if it is outdated.
 pub fn stated() -> &'static Path {
     static PATH: LazyLock<PathBuf> = LazyLock::new(|| {
         env::var_os("CARGO_BIN_EXE_stated").map_or_else(|| build("--bin", "stated"), PathBuf::from)
@@ -25,7 +25,7 @@ pub fn workers() -> &'static Path {
     &PATH
 }
 
-/// Builds a program for the tests of `statectl`, because cargo builds only the programs of the package under test.
+/// Builds a program that cargo may not have built for this test.
 fn build(kind: &str, program: &str) -> PathBuf {
     let mut cargo = Command::new(env!("CARGO"));
     // With a test among the targets, cargo chooses the same features as for `cargo test --workspace`, and reuses that build.

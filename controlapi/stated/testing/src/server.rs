@@ -6,8 +6,8 @@ use std::process::{Child, ChildStderr, Command, ExitStatus, Output, Stdio};
 use std::sync::mpsc;
 use std::thread;
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::watch_client::WatchClient;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::watch_client::WatchClient;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint};

@@ -6,10 +6,10 @@
 
 use std::time::Duration;
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_rpc::node_ca_client::NodeCaClient;
-use controlapi::server::root_certificate;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use controlapi_rpc::node_ca_client::NodeCaClient;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use stated::server::root_certificate;
 use store_objects::wire::assignment::Item;
 use store_objects::wire::assignment_change::AssignmentAction;
 use store_objects::wire::node_spec::Availability;

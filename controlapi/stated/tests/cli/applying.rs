@@ -62,7 +62,6 @@ fn told(outcomes: [&str; 6]) -> String {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_example_of_the_readme_can_be_applied() {
     let readme = include_str!("../../../statectl/README.md");
     let (_, rest) = readme.split_once("```yaml\n").unwrap();
@@ -76,7 +75,6 @@ fn the_example_of_the_readme_can_be_applied() {
 
 /// Empty input often means that another program has failed. It used to look like success.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_file_without_an_object_is_a_mistake() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("site.yaml");
@@ -102,7 +100,6 @@ fn a_file_without_an_object_is_a_mistake() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn applying_a_file_again_changes_nothing() {
     let terminal = Terminal::open();
     let mut outcomes = ["created"; 6];
@@ -163,7 +160,6 @@ fn applying_a_file_again_changes_nothing() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn several_files_are_applied_in_order() {
     let terminal = Terminal::open();
     let service = |replicas: u32| {
@@ -188,7 +184,6 @@ fn several_files_are_applied_in_order() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_mistake_is_reported_with_its_line_and_nothing_is_applied() {
     let terminal = Terminal::open();
     for (fault, expected) in [
@@ -222,7 +217,6 @@ fn a_mistake_is_reported_with_its_line_and_nothing_is_applied() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn objects_that_the_server_rejects_do_not_stop_the_others() {
     let terminal = Terminal::open();
     terminal.run_with("apply -f -", STACK);
@@ -256,7 +250,6 @@ fn objects_that_the_server_rejects_do_not_stop_the_others() {
 
 /// The spec of a service used to contain the name of a network instead of its ID, so the network could be removed while in use.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn services_refer_to_objects_by_name() {
     let terminal = Terminal::open();
     let stack = "
@@ -322,7 +315,6 @@ spec: { annotations: { name: back }, driverConfig: { name: overlay } }
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn all_mistakes_are_reported_and_nothing_is_applied() {
     let terminal = Terminal::open();
     let stack = "
@@ -374,7 +366,6 @@ spec: { annotations: { name: back } }
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_error_for_a_compose_file_says_what_to_do() {
     let terminal = Terminal::open();
     let compose = "version: '3.8'\nservices:\n  shop:\n    image: shop:2\n    ports: ['8080:80']\n";

@@ -6,13 +6,12 @@ use std::os::unix::net::UnixListener;
 use std::process::Stdio;
 use std::thread;
 
-use control_testing::{spawn, until_blocking};
 use serde_json::json;
+use stated_testing::{spawn, until_blocking};
 
 use crate::statectl::{Terminal, statectl};
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_service_is_made_shown_changed_and_removed() {
     let terminal = Terminal::open();
     let id = terminal.ok("service create --name web --image nginx --replicas 3");
@@ -49,7 +48,6 @@ fn a_service_is_made_shown_changed_and_removed() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_rollback_returns_to_the_spec_before() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx:1");
@@ -62,7 +60,6 @@ fn a_rollback_returns_to_the_spec_before() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_update_without_changes_writes_nothing() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx --replicas 3");
@@ -76,7 +73,6 @@ fn an_update_without_changes_writes_nothing() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_spec_comes_back_from_json() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --env A=1 --limit-memory 64MiB --publish 8080:80 nginx");
@@ -92,7 +88,6 @@ fn a_spec_comes_back_from_json() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn lists_have_forms_for_scripts() {
     let terminal = Terminal::open();
     let ids =
@@ -120,7 +115,6 @@ fn lists_have_forms_for_scripts() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn filters_select_matching_objects() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx --label tier=front");
@@ -146,7 +140,6 @@ fn filters_select_matching_objects() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_beginning_of_an_id_needs_six_characters() {
     let terminal = Terminal::open();
     let id = terminal.ok("service create --name billing nginx");
@@ -168,7 +161,6 @@ fn the_beginning_of_an_id_needs_six_characters() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn nothing_is_removed_unless_all_are_found() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx");
@@ -182,7 +174,6 @@ fn nothing_is_removed_unless_all_are_found() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn waiting_for_a_service_tells_why_its_tasks_do_not_run() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx --replicas 2");
@@ -208,7 +199,6 @@ fn waiting_for_a_service_tells_why_its_tasks_do_not_run() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_version_conflict_reports_both_versions() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx");
@@ -232,7 +222,6 @@ fn a_version_conflict_reports_both_versions() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_exit_code_tells_why() {
     let terminal = Terminal::open();
     terminal.ok("service create --name web --image nginx");
@@ -276,7 +265,6 @@ fn the_exit_code_tells_why() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_spec_with_a_typing_error_is_refused_with_its_place() {
     let terminal = Terminal::open();
     let ended = terminal.run_with("network create -f -", "{\"annotation\": {}}");
@@ -308,7 +296,6 @@ fn an_unreachable_server_is_reported_with_its_path() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_cluster_and_its_networks_are_there_from_the_start() {
     let terminal = Terminal::open();
     assert_eq!(terminal.ok("cluster ls -o name"), "default\n");
@@ -323,7 +310,6 @@ fn the_cluster_and_its_networks_are_there_from_the_start() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_cluster_changes_and_makes_new_tokens() {
     let terminal = Terminal::open();
     let tokens = || terminal.json("cluster inspect default")["rootCa"]["joinTokens"].clone();
@@ -370,7 +356,6 @@ fn the_cluster_changes_and_makes_new_tokens() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_closed_pipe_is_not_an_error() {
     let terminal = Terminal::open();
     let run = |words: &str| {
@@ -393,7 +378,6 @@ fn a_closed_pipe_is_not_an_error() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_service_names_what_it_needs() {
     let terminal = Terminal::open();
     let secret = terminal.run_with("secret create password --label a=1", "hunter2");
@@ -438,7 +422,6 @@ fn a_service_names_what_it_needs() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_volume_is_made_drained_and_removed() {
     let terminal = Terminal::open();
     let spec = r#"{"annotations": {"name": "data"}, "driver": {"name": "csi"}, "accessMode": {"mount": {}}}"#;
@@ -477,7 +460,6 @@ fn a_silent_server_causes_a_timeout() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_server_with_another_protocol_causes_no_timeout() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("http1.sock");
@@ -502,7 +484,6 @@ fn a_server_with_another_protocol_causes_no_timeout() {
 
 /// `task rm web` used to remove the task of a service with a single one.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_task_is_named_after_its_service_and_slot() {
     let terminal = Terminal::open();
     let watching = terminal.watch("task --no-headers");

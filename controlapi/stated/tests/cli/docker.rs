@@ -15,7 +15,6 @@ fn created(terminal: &Terminal, name: &str, flags: &str) -> Value {
 
 /// `--publish 8080:80` used to publish nothing: it declared port 80 under the name "8080".
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_published_port_comes_first() {
     let terminal = Terminal::open();
     let spec = created(&terminal, "web", "--publish 8080:80");
@@ -35,7 +34,6 @@ fn the_published_port_comes_first() {
 
 /// `:ro` used to become a part of the path, and the mount was writable.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn mounts_can_be_read_only() {
     let terminal = Terminal::open();
     let spec = created(
@@ -53,7 +51,6 @@ fn mounts_can_be_read_only() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_update_adds_and_removes_single_items() {
     let terminal = Terminal::open();
     created(&terminal, "web", "--label a=1 --env A=1 --publish 8080:80");
@@ -69,7 +66,6 @@ fn an_update_adds_and_removes_single_items() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_error_for_a_missing_flag_contains_equivalent_yaml() {
     let terminal = Terminal::open();
     let (code, error) = terminal.fails("service create --name web --ulimit nofile=1024 nginx");
@@ -82,7 +78,6 @@ fn the_error_for_a_missing_flag_contains_equivalent_yaml() {
 
 /// Of twenty concurrent updates, up to fifteen used to fail.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn concurrent_updates_succeed() {
     let terminal = Terminal::open();
     created(&terminal, "busy", "");
@@ -98,7 +93,6 @@ fn concurrent_updates_succeed() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_default_driver_of_networks_can_be_given() {
     let terminal = Terminal::open();
     terminal.ok("network create --driver overlay --attachable backend");
@@ -106,7 +100,6 @@ fn the_default_driver_of_networks_can_be_given() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn services_can_use_the_host_network() {
     let terminal = Terminal::open();
     let spec = created(&terminal, "exporter", "--network host");
@@ -117,7 +110,6 @@ fn services_can_use_the_host_network() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_error_for_overlapping_subnets_names_both_networks() {
     let terminal = Terminal::open();
     terminal.ok("network create o1 --subnet 10.20.0.0/24");
@@ -133,7 +125,6 @@ fn the_error_for_overlapping_subnets_names_both_networks() {
 
 /// As in Docker, the name is optional.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_service_without_a_name_gets_that_of_its_image() {
     let terminal = Terminal::open();
     for _ in 0..2 {
@@ -143,7 +134,6 @@ fn a_service_without_a_name_gets_that_of_its_image() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_default_driver_of_networks_has_options() {
     let terminal = Terminal::open();
     terminal.ok("network create --opt encrypted= --opt mtu=1400 backend");
@@ -153,7 +143,6 @@ fn the_default_driver_of_networks_has_options() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_data_of_a_secret_or_config_follows_its_name() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("motd");
@@ -170,7 +159,6 @@ fn the_data_of_a_secret_or_config_follows_its_name() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn services_can_be_scaled() {
     let terminal = Terminal::open();
     for name in ["web", "api"] {

@@ -10,8 +10,8 @@ mod reference;
 
 use std::collections::BTreeSet;
 
-use control_testing::until_blocking;
 use serde_json::Value;
+use stated_testing::until_blocking;
 
 use self::lab::{IMAGE, Machine};
 use crate::statectl::Terminal;

@@ -4,10 +4,10 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use control_testing::docker::fake_engine;
-use control_testing::{Stated, command, socket_in, spawn, stated, until_blocking};
 use rustix::fs::{FlockOperation, fcntl_lock};
 use serde_json::json;
+use stated_testing::docker::fake_engine;
+use stated_testing::{Stated, command, socket_in, spawn, stated, until_blocking};
 use tempfile::TempDir;
 
 use crate::statectl::{Ended, Running, Terminal};
@@ -83,7 +83,6 @@ fn assert_serves(terminal: &Terminal, list: &str) {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_imported_swarm_is_the_same_cluster_and_its_manager_keeps_its_tasks() {
     for release in ["docker-20.10", "docker-28.5"] {
         let swarm = Recorded::of(release);
@@ -132,7 +131,6 @@ fn an_imported_swarm_is_the_same_cluster_and_its_manager_keeps_its_tasks() {
 
 /// Regression: the server took the engine for one of another swarm, and advised to let it leave.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_first_start_after_a_restore_pairs_with_an_engine_of_that_cluster() {
     let swarm = Recorded::of("docker-28.5");
     assert_eq!(swarm.import("plain").code, 0);
@@ -174,7 +172,6 @@ fn the_first_start_after_a_restore_pairs_with_an_engine_of_that_cluster() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_locked_swarm_stays_locked_with_the_same_key() {
     let swarm = Recorded::of("docker-28.5");
     let other = Recorded::of("docker-20.10");
@@ -206,7 +203,6 @@ fn a_locked_swarm_stays_locked_with_the_same_key() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_import_that_was_killed_between_its_renames_can_be_repeated() {
     let renames = [
         ("plain", "plain.before-import"),
@@ -232,7 +228,6 @@ fn an_import_that_was_killed_between_its_renames_can_be_repeated() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn only_a_terminal_shows_progress() {
     let swarm = Recorded::of("docker-28.5");
     assert_eq!(swarm.import("plain --dry-run").err, "");
@@ -250,7 +245,6 @@ fn only_a_terminal_shows_progress() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_import_that_fails_changes_nothing() {
     let swarm = Recorded::of("docker-28.5");
     swarm.refuses("worker", "is the directory of a worker");
@@ -278,7 +272,6 @@ fn an_import_that_fails_changes_nothing() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_import_keeps_former_states_and_records_the_address_for_a_waiting_server() {
     let swarm = Recorded::of("docker-28.5");
     fs::create_dir_all(swarm.path("state/left-1/log")).unwrap();

@@ -6,7 +6,7 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use control_testing::{Stated, until_blocking};
+use stated_testing::{Stated, until_blocking};
 use tempfile::TempDir;
 
 use crate::engines::lab::{IMAGE, Machine};

@@ -1,12 +1,11 @@
 //! `statectl` on a manager that has no leader.
 
-use control_testing::managers::start_three;
+use stated_testing::managers::start_three;
 
 use crate::statectl::{Ended, statectl};
 
 /// Regression: commands showed an old state and succeeded, and changes failed as "not found" because of it.
 #[tokio::test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 async fn an_old_state_is_used_only_on_request_and_refuses_no_change() {
     let [mut first, mut second, third] = start_three().await;
     let run = |words: &str| Ended::of(statectl(third.server.socket()).args(words.split(' ')), "x");

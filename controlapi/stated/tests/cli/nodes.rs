@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::PoisonError;
 
-use control_testing::{STARTING, Stated};
 use proposer_journal::{Journal, JournalOptions};
 use serde_json::{Value, json};
+use stated_testing::{STARTING, Stated};
 use store_core::{Changes, Kind, Store};
 use store_objects::Orchestration;
 use store_objects::wire::node_status::State;
@@ -64,7 +64,6 @@ fn roles(terminal: &Terminal, node: &str) -> [String; 2] {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_worker_can_be_changed_and_removed() {
     let terminal = open(vec![node("east", NodeRole::Worker)]);
     let spec = || terminal.json("node inspect east")["spec"].take();
@@ -90,7 +89,6 @@ fn a_worker_can_be_changed_and_removed() {
 
 /// Nodes never become managers here, so a promotion never completes by itself.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_promotion_can_be_undone() {
     let terminal = open(vec![node("east", NodeRole::Worker)]);
     terminal.ok("node promote east");
@@ -100,7 +98,6 @@ fn a_promotion_can_be_undone() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn managers_can_be_demoted_except_the_last_one() {
     let terminal = open(vec![
         node("north", NodeRole::Manager),
@@ -123,7 +120,6 @@ fn managers_can_be_demoted_except_the_last_one() {
 
 /// Regression: after a demotion, the name of the machine was ambiguous.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_demoted_manager_and_its_engine_keep_one_name() {
     let engine = node("east", NodeRole::Worker);
     let description = json!({"hostname": "east", "engine": {"engineVersion": "stated 0.2.2", "labels": {"statehouse.engine": engine.id}}});

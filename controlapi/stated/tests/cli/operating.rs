@@ -3,12 +3,12 @@
 use std::fs;
 use std::thread;
 
-use control_rpc::resource_allocator_client::ResourceAllocatorClient;
-use control_testing::docker::fake_engine;
-use control_testing::worker::connect;
-use control_testing::{Stated, is_linux_or_skip, until_blocking};
-use controlapi::server::root_certificate;
+use controlapi_rpc::resource_allocator_client::ResourceAllocatorClient;
 use serde_json::json;
+use stated::server::root_certificate;
+use stated_testing::docker::fake_engine;
+use stated_testing::worker::connect;
+use stated_testing::{Stated, is_linux_or_skip, until_blocking};
 use store_objects::wire::{AttachNetworkRequest, DetachNetworkRequest, NetworkAttachmentConfig};
 use tonic::Code;
 
@@ -16,7 +16,6 @@ use crate::simulated::Cluster;
 use crate::statectl::{Running, Terminal, statectl};
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn flags_start_from_dockers_defaults_and_take_its_values() {
     let cluster = Cluster::start();
     cluster.run_with("secret create key", "x");
@@ -65,7 +64,6 @@ fn flags_start_from_dockers_defaults_and_take_its_values() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn errors_of_apply_and_tips_speak_to_operators() {
     let terminal = Terminal::open();
     for (spec, expected) in [
@@ -91,7 +89,6 @@ fn errors_of_apply_and_tips_speak_to_operators() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
     let cluster = Cluster::start();
     let mut create = statectl(cluster.server.socket());
@@ -166,7 +163,6 @@ fn a_wait_ends_with_the_reason_when_nothing_is_under_way() {
 
 /// The command treated every running update as under way, and so waited for ever.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_wait_ends_if_the_update_waits_for_a_node() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -186,7 +182,6 @@ fn a_wait_ends_if_the_update_waits_for_a_node() {
 
 /// The failed tasks of an earlier run stay, also in slots that the next run does not have.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_wait_for_a_job_looks_only_at_its_current_run() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -209,7 +204,6 @@ fn the_wait_for_a_job_looks_only_at_its_current_run() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn small_traps_get_a_warning_or_a_question() {
     let cluster = Cluster::start();
     let warning = "engines reject tasks that combine the network `host` with a port";
@@ -233,7 +227,6 @@ fn small_traps_get_a_warning_or_a_question() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_failed_release_never_looks_like_a_good_one() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -265,7 +258,6 @@ fn a_failed_release_never_looks_like_a_good_one() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn lists_of_tasks_can_be_filtered_by_the_current_state() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -288,7 +280,6 @@ fn lists_of_tasks_can_be_filtered_by_the_current_state() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_secrets_of_the_previous_spec_count() {
     let cluster = Cluster::start();
     cluster.join("a");
@@ -308,7 +299,6 @@ fn the_secrets_of_the_previous_spec_count() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn registry_credentials_are_kept_but_never_shown() {
     let terminal = Terminal::open();
     let directory = terminal.directory.path();
@@ -364,7 +354,6 @@ fn registry_credentials_are_kept_but_never_shown() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_lost_node_counts_nowhere_and_is_named() {
     let cluster = Cluster::start();
     cluster.ok("cluster update --heartbeat-period 2s");
@@ -400,7 +389,6 @@ fn a_lost_node_counts_nowhere_and_is_named() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn logs_are_ordered_and_go_on_after_a_restart() {
     if !is_linux_or_skip() {
         return;
@@ -430,7 +418,6 @@ fn logs_are_ordered_and_go_on_after_a_restart() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_engine_becomes_a_manager_only_by_pairing() {
     if !is_linux_or_skip() {
         return;
@@ -485,7 +472,6 @@ fn an_engine_becomes_a_manager_only_by_pairing() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_manager_is_replaced_while_its_engine_runs() {
     let cluster = Cluster::start();
     let a = cluster.join("a");
@@ -519,7 +505,6 @@ fn a_manager_is_replaced_while_its_engine_runs() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_node_attaches_and_detaches_only_its_own_containers() {
     let cluster = Cluster::start();
     let a = ResourceAllocatorClient::new(cluster.join("a").channel);
@@ -584,7 +569,6 @@ fn a_node_attaches_and_detaches_only_its_own_containers() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_node_that_missed_the_new_root_connects_after_a_restart() {
     if !is_linux_or_skip() {
         return;
@@ -605,7 +589,6 @@ fn a_node_that_missed_the_new_root_connects_after_a_restart() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn an_update_that_continues_after_failures_is_no_success() {
     let cluster = Cluster::start();
     cluster.join("a");

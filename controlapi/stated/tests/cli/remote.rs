@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use control_testing::Stated;
+use stated_testing::Stated;
 
 use crate::statectl::Terminal;
 
@@ -22,7 +22,6 @@ fn operator(terminal: &Terminal, name: &str) -> String {
 
 /// Regression: a restore undid revocations, demotions and rotations, and hid the operators that were newer than the backup.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_restore_keeps_the_present_access() {
     let terminal = with_remote_port();
     let file = terminal.directory.path().join("saved");
@@ -66,7 +65,6 @@ fn a_restore_keeps_the_present_access() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_manager_that_joins_over_ipv6_is_advised_to_listen_on_ipv6() {
     let directory = tempfile::tempdir().unwrap();
     let settings = [
@@ -81,7 +79,6 @@ fn a_manager_that_joins_over_ipv6_is_advised_to_listen_on_ipv6() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_certificate_gives_access_to_the_remote_port_until_it_is_revoked() {
     let terminal = with_remote_port();
     let (address, ada) = (terminal.server.remote(), operator(&terminal, "ada"));

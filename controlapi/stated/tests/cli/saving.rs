@@ -4,13 +4,12 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use control_testing::{Need, Stated, skip};
 use serde_json::json;
+use stated_testing::{Need, Stated, skip};
 
 use crate::statectl::{Terminal, statectl};
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_saved_state_can_be_restored() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("saved");
@@ -46,7 +45,6 @@ fn a_saved_state_can_be_restored() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_file_that_is_no_saved_state_is_not_restored() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("other");
@@ -63,7 +61,6 @@ fn a_file_that_is_no_saved_state_is_not_restored() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_dry_run_refuses_what_a_restore_refuses_and_changes_nothing() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("saved");
@@ -92,7 +89,6 @@ fn a_dry_run_refuses_what_a_restore_refuses_and_changes_nothing() {
 
 /// Scripts rely on these names.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_server_is_the_only_member_of_its_cluster() {
     let terminal = Terminal::open();
     let status = terminal.json("cluster status");
@@ -116,7 +112,7 @@ fn a_server_is_the_only_member_of_its_cluster() {
 }
 
 #[test]
-#[ignore = "needs both programs, and age: cargo xtask ci ignored"]
+#[ignore = "needs age: cargo xtask ci ignored"]
 fn autolock_shows_its_key_and_backups_can_be_sealed() {
     let terminal = Terminal::open();
     let dir = terminal.directory.path().display();
@@ -196,7 +192,6 @@ fn files_like(terminal: &Terminal, prefix: &str) -> usize {
 
 /// Regression: the backup of an outdated or an empty server replaced the only good one.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_worse_backup_replaces_no_better_one() {
     let (terminal, empty) = (Terminal::open(), Terminal::open());
     let file = terminal.directory.path().join("saved");
@@ -217,7 +212,6 @@ fn a_worse_backup_replaces_no_better_one() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_redirection_of_keys_is_private() {
     let terminal = Terminal::open();
     let path = terminal.directory.path().join("out");
@@ -242,7 +236,6 @@ fn a_redirection_of_keys_is_private() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_locked_server_takes_its_key_from_standard_input() {
     let mut terminal = Terminal::open();
     terminal.ok("cluster update --autolock true");

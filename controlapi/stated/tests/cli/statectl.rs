@@ -6,13 +6,13 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 
-use control_testing::{PATIENCE, Stated, spawn};
 use crossbeam_channel::{Receiver, RecvTimeoutError};
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use serde_json::Value;
+use stated_testing::{PATIENCE, Stated, spawn};
 use tempfile::TempDir;
 
 /// A server, and commands that use it.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use control_testing::{stated, until_blocking};
+use stated_testing::{stated, until_blocking};
 
 use crate::engines::lab::{IMAGE, Machine};
 use crate::statectl::Terminal;

@@ -18,8 +18,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{env, fs, thread};
 
-use control_testing::docker::docker_version;
-use control_testing::{PATIENCE, Stated, socket_in, stated, workers};
+use stated_testing::docker::docker_version;
+use stated_testing::{PATIENCE, Stated, socket_in, stated, workers};
 use tempfile::TempDir;
 
 use crate::statectl::Running;
@@ -35,14 +35,13 @@ struct Step {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn the_readme_shows_real_output() {
     play_file("../../README.md");
-    play_file("README.md");
+    play_file("../statectl/README.md");
 }
 
 #[test]
-#[ignore = "needs both programs, and docker: cargo xtask ci ignored"]
+#[ignore = "needs docker: cargo xtask ci ignored"]
 fn the_tutorial_shows_real_output() {
     if docker_version().is_some() {
         play_file("../../docs/tutorial.md");

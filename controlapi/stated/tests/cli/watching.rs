@@ -3,8 +3,8 @@
 use std::io::Read as _;
 use std::os::unix::net::UnixListener;
 
-use control_testing::Stated;
 use serde_json::Value;
+use stated_testing::Stated;
 
 use crate::statectl::{Running, Terminal, statectl};
 
@@ -18,7 +18,6 @@ fn columns(line: &str) -> (u64, String) {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn each_change_is_a_line() {
     let terminal = Terminal::open();
     let watching = terminal.watch("service --old");
@@ -42,7 +41,6 @@ fn each_change_is_a_line() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn each_transaction_is_a_line_of_json() {
     let terminal = Terminal::open();
     let watching = terminal.watch("service -o json --name web --action create,remove");
@@ -70,7 +68,6 @@ fn each_transaction_is_a_line_of_json() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_watch_can_start_at_an_earlier_version() {
     let terminal = Terminal::open();
     let created = terminal.json("service create --name web --image nginx");
@@ -92,7 +89,6 @@ fn a_watch_can_start_at_an_earlier_version() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_future_version_is_an_error() {
     let terminal = Terminal::open();
     let watching = terminal.watch("service --from 1000000");
@@ -101,7 +97,6 @@ fn a_future_version_is_an_error() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_watch_survives_a_restart_of_the_server() {
     let mut terminal = Terminal::open();
     let watching = terminal.watch("service --no-headers");
@@ -121,7 +116,6 @@ fn a_watch_survives_a_restart_of_the_server() {
 
 /// It knew no version to resume from, and missed what changed before it was back.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_watch_resumes_even_before_its_first_change() {
     let mut terminal = Terminal::open();
     let watching = terminal.watch("service --no-headers");
@@ -136,7 +130,6 @@ fn a_watch_resumes_even_before_its_first_change() {
 
 /// Scripts pass empty values if a variable is not set. Such a watch used to wait forever.
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn empty_values_are_errors() {
     let terminal = Terminal::open();
     for flag in ["id", "id-prefix", "name", "name-prefix", "service", "node"] {
@@ -147,7 +140,6 @@ fn empty_values_are_errors() {
 }
 
 #[test]
-#[ignore = "needs both programs: cargo xtask ci ignored"]
 fn a_watch_of_an_unknown_service_is_an_error() {
     let terminal = Terminal::open();
     let (code, error) = terminal.fails("watch --service web");

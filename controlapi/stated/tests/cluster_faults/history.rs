@@ -8,9 +8,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use control_rpc::control_client::ControlClient;
-use control_testing::docker::Api;
+use controlapi_rpc::control_client::ControlClient;
 use serde_json::{Value, json};
+use stated_testing::docker::Api;
 use store_objects::wire::list_secrets_request::Filters;
 use store_objects::wire::{Annotations, CreateSecretRequest, ListSecretsRequest, SecretSpec};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -14,10 +14,10 @@ use std::env;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use control_rpc::Freshness;
-use control_testing::managers::{Host, Manager, start_with_docker};
-use control_testing::network::Network;
-use control_testing::{Need, PATIENCE, assert_within, skip};
+use controlapi_rpc::Freshness;
+use stated_testing::managers::{Host, Manager, start_with_docker};
+use stated_testing::network::Network;
+use stated_testing::{Need, PATIENCE, assert_within, skip};
 use store_objects::Annotated as _;
 use store_objects::wire::ListSecretsRequest;
 use tokio::task::JoinSet;

@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use control_rpc::Freshness;
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::managers::{Manager, are_complete, start_running, tokens};
-use control_testing::worker::{Worker, certify, connect};
-use control_testing::{assert_within, create, replicated, stated, until};
-use controlapi::server::root_certificate;
+use controlapi_rpc::Freshness;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use stated::server::root_certificate;
+use stated_testing::managers::{Manager, are_complete, start_running, tokens};
+use stated_testing::worker::{Worker, certify, connect};
+use stated_testing::{assert_within, create, replicated, stated, until};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::update_config::UpdateOrder;

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::watch_client::WatchClient;
-use control_testing::managers::Manager;
-use control_testing::{PATIENCE, create_config, until};
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::watch_client::WatchClient;
+use stated_testing::managers::Manager;
+use stated_testing::{PATIENCE, create_config, until};
 use store_objects::wire::object::Object;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{ListConfigsRequest, Version, WatchRequest};

@@ -5,15 +5,15 @@ use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
-use control_rpc::ca_client::CaClient;
-use control_rpc::statehouse::lock_client::LockClient;
-use control_rpc::statehouse::{CheckLockRequest, UnlockRequest};
-use control_rpc::unlock_key::{self, LOCKED};
-use control_testing::docker::Api;
-use control_testing::managers::{Host, Manager, start_three, tokens};
-use control_testing::{PATIENCE, Stated, command, service, socket_in, until};
+use controlapi_rpc::ca_client::CaClient;
+use controlapi_rpc::statehouse::lock_client::LockClient;
+use controlapi_rpc::statehouse::{CheckLockRequest, UnlockRequest};
+use controlapi_rpc::unlock_key::{self, LOCKED};
 use proposer_journal::{Journal, JournalOptions};
 use serde_json::json;
+use stated_testing::docker::Api;
+use stated_testing::managers::{Host, Manager, start_three, tokens};
+use stated_testing::{PATIENCE, Stated, command, service, socket_in, until};
 use store_core::{Query, Read as _, Store};
 use store_objects::Orchestration;
 use store_objects::wire::{

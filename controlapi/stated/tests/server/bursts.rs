@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use control_testing::create_config;
-use control_testing::managers::start_steady;
 use futures_util::future::join_all;
 use prost::Message as _;
+use stated_testing::create_config;
+use stated_testing::managers::start_steady;
 use store_objects::wire::GetConfigRequest;
 use tonic::Code;
 

@@ -1,9 +1,9 @@
 //! The root certificate and the unlock key: what the service `CA` returns, and how a cluster gets its root.
 
-use control_rpc::ca_server::Ca as _;
-use control_rpc::control_server::Control as _;
-use controlapi::{CaService, ControlService, bootstrap};
+use controlapi_rpc::ca_server::Ca as _;
+use controlapi_rpc::control_server::Control as _;
 use proposer::Loopback;
+use stated::{CaService, ControlService, bootstrap};
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{
     Cluster, ClusterSpec, EncryptionConfig, GetRootCaCertificateRequest, GetUnlockKeyRequest,

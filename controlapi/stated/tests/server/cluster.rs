@@ -6,16 +6,16 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use control_rpc::statehouse::StatusRequest;
-use control_rpc::statehouse::store_client::StoreClient;
-use control_testing::loopback::unread_bytes;
-use control_testing::managers::{Host, Manager, are_complete, start_steady, start_three, tokens};
-use control_testing::worker::start_all;
-use control_testing::{
+use controlapi_rpc::statehouse::StatusRequest;
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use futures_util::future::join_all;
+use stated_testing::loopback::unread_bytes;
+use stated_testing::managers::{Host, Manager, are_complete, start_steady, start_three, tokens};
+use stated_testing::worker::start_all;
+use stated_testing::{
     Need, PATIENCE, add_arguments, assert_within, command, create, create_config, is_linux_or_skip,
     skip, socket_in, until, with_token,
 };
-use futures_util::future::join_all;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeRole, NodeSpec, RemoveNodeRequest, UpdateNodeRequest};

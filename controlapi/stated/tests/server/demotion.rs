@@ -4,19 +4,19 @@ use std::fs;
 use std::io::Read as _;
 use std::path::Path;
 
-use control_rpc::ca_client::CaClient;
-use control_rpc::control_client::ControlClient;
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_rpc::logs_client::LogsClient;
-use control_rpc::statehouse::SaveRequest;
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::watch_client::WatchClient;
-use control_testing::docker::Api;
-use control_testing::managers::{Host, Manager, are_complete, start_three, tokens};
-use control_testing::worker::{Credentials, Worker, certify, connect};
-use control_testing::{PATIENCE, command, create, socket_in, until};
-use controlapi::server::root_certificate;
+use controlapi_rpc::ca_client::CaClient;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use controlapi_rpc::logs_client::LogsClient;
+use controlapi_rpc::statehouse::SaveRequest;
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::watch_client::WatchClient;
 use serde_json::{from_value, json};
+use stated::server::root_certificate;
+use stated_testing::docker::Api;
+use stated_testing::managers::{Host, Manager, are_complete, start_three, tokens};
+use stated_testing::worker::{Credentials, Worker, certify, connect};
+use stated_testing::{PATIENCE, command, create, socket_in, until};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{
     GetUnlockKeyRequest, ListClustersRequest, NodeRole, RemoveNodeRequest, SubscribeLogsRequest,
@@ -31,7 +31,7 @@ use crate::cluster::set_role;
 /// Returns the certificate of a manager.
 fn certificate(manager: &Manager) -> Credentials {
     let text = fs::read_to_string(manager.directory.path().join("state/manager.pem")).unwrap();
-    let own = control_authority::Credentials::read(&text).unwrap();
+    let own = controlapi_authority::Credentials::read(&text).unwrap();
     Credentials {
         node: own.identity.node,
         certificate: own.certificates,

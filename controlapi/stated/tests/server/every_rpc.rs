@@ -1,16 +1,16 @@
-//! Each RPC of the service `Control` reaches its handler over gRPC, and returns its answer. `control-core` tests the handlers themselves.
+//! Each RPC of the service `Control` reaches its handler over gRPC, and returns its answer. `controlapi` tests the handlers themselves.
 
 use std::future::pending;
 use std::sync::mpsc::{self, Sender};
 
-use control_rpc::control_client::ControlClient;
-use controlapi::bootstrap;
-use controlapi::server::{Limits, bind, serve};
+use controlapi_rpc::control_client::ControlClient;
 use proposer::Loopback;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json, to_value};
+use stated::bootstrap;
+use stated::server::{Limits, bind, serve};
 use store_core::Store;
 use store_objects::wire::{FILE_DESCRIPTOR_SET, Node, Task};
 use store_objects::{IdSource, Orchestration, StoreObject};

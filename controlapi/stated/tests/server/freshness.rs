@@ -1,12 +1,12 @@
 //! A manager whose copy of the state may be old does not answer as if it were current.
 
-use control_rpc::Freshness;
-use control_rpc::ca_client::CaClient;
-use control_rpc::statehouse::SaveRequest;
-use control_rpc::statehouse::store_client::StoreClient;
-use control_testing::docker::service;
-use control_testing::managers::{Host, start_steady, start_with_docker};
-use control_testing::{create, create_config, until};
+use controlapi_rpc::Freshness;
+use controlapi_rpc::ca_client::CaClient;
+use controlapi_rpc::statehouse::SaveRequest;
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use stated_testing::docker::service;
+use stated_testing::managers::{Host, start_steady, start_with_docker};
+use stated_testing::{create, create_config, until};
 use store_objects::wire::{GetUnlockKeyRequest, ListServicesRequest, WatchRequest};
 use tokio::io::{AsyncReadExt as _, copy};
 use tokio::net::{TcpListener, TcpStream};

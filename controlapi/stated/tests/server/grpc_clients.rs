@@ -11,9 +11,9 @@ use std::process::Command;
 use std::{fs, str};
 
 use crate::frames::{self, DATA, END_STREAM, HEADERS};
-use control_testing::managers::{Host, Manager, tokens};
-use control_testing::{Need, PATIENCE, Stated, create, create_config, skip, until, worker};
 use prost::Message as _;
+use stated_testing::managers::{Host, Manager, tokens};
+use stated_testing::{Need, PATIENCE, Stated, create, create_config, skip, until, worker};
 use store_objects::task;
 use store_objects::wire::{
     ListTasksRequest, LogSelector, RemoveConfigRequest, SubscribeLogsRequest, TaskState,

@@ -3,11 +3,11 @@
 use std::io::{BufRead as _, BufReader};
 use std::sync::Arc;
 
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::statehouse::{FLUSH_OVERDUE_HEADER, StatusRequest};
-use control_testing::hanging_disk::HangingDisk;
-use control_testing::managers::{Host, start_on};
-use control_testing::{Stated, command, create, is_linux_or_skip, socket_in, until};
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::statehouse::{FLUSH_OVERDUE_HEADER, StatusRequest};
+use stated_testing::hanging_disk::HangingDisk;
+use stated_testing::managers::{Host, start_on};
+use stated_testing::{Stated, command, create, is_linux_or_skip, socket_in, until};
 use tonic::Code;
 
 use crate::monitoring::get;

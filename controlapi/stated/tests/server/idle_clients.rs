@@ -4,12 +4,12 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::Command;
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::worker::{Worker, certify, connect};
-use control_testing::{
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use stated::server::root_certificate;
+use stated_testing::worker::{Worker, certify, connect};
+use stated_testing::{
     PATIENCE, Stated, command, create_config, is_linux_or_skip, socket_in, until,
 };
-use controlapi::server::root_certificate;
 use store_objects::wire::ListClustersRequest;
 use store_objects::wire::node_spec::Availability;
 

@@ -3,8 +3,8 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use control_testing::{Stated, command, socket_in};
 use serde_json::{Value, from_value, json};
+use stated_testing::{Stated, command, socket_in};
 use store_objects::wire::{CreateSecretRequest, CreateServiceRequest};
 
 #[tokio::test]

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use control_testing::{Stated, create};
 use proposer::testing::{Random, for_each_seed};
+use stated_testing::{Stated, create};
 use store_objects::Annotated as _;
 use store_objects::wire::{ListServicesRequest, Service};
 use tokio::runtime::Runtime;

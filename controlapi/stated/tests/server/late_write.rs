@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use control_testing::managers::{Host, Manager, are_complete, tokens};
-use control_testing::{PATIENCE, create_config, until};
+use stated_testing::managers::{Host, Manager, are_complete, tokens};
+use stated_testing::{PATIENCE, create_config, until};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;

@@ -11,13 +11,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 
 use crate::frames;
-use control_rpc::control_client::ControlClient;
-use control_rpc::watch_client::WatchClient;
-use control_testing::{
-    PATIENCE, Stated, command, create_config, is_linux_or_skip, socket_in, until,
-};
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::watch_client::WatchClient;
 use http_body::Frame;
 use prost::Message as _;
+use stated_testing::{
+    PATIENCE, Stated, command, create_config, is_linux_or_skip, socket_in, until,
+};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{
     Annotations, ConfigSpec, CreateConfigRequest, GetConfigRequest, ListConfigsRequest,

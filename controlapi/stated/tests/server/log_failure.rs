@@ -7,7 +7,7 @@ use std::fs;
 use std::io;
 use std::process::Command;
 
-use control_testing::{PATIENCE, Stated, command, create_config, socket_in};
+use stated_testing::{PATIENCE, Stated, command, create_config, socket_in};
 use store_objects::wire::{CreateConfigRequest, ListConfigsRequest};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;

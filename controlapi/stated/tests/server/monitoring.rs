@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::os::unix::net::UnixDatagram;
 use std::process::Command;
 
-use control_testing::{
+use stated_testing::{
     Need, PATIENCE, Stated, abstract_address, command, create, skip, socket_in, stated,
 };
 

@@ -2,11 +2,11 @@
 
 use std::future::pending;
 
-use control_core::Control;
-use control_rpc::control_client::ControlClient;
-use control_rpc::watch_client::WatchClient;
-use controlapi::server::{Limits, bind, serve};
+use controlapi::Control;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::watch_client::WatchClient;
 use proposer_raft::{InProcess, MemberId, Raft, Storage};
+use stated::server::{Limits, bind, serve};
 use store_core::Store;
 use store_objects::Orchestration;
 use store_objects::wire::{
@@ -40,7 +40,7 @@ async fn reads_and_watches_are_unavailable() {
             .await
             .err(),
     ] {
-        assert_eq!(refused.unwrap().code(), control_core::Code::Unavailable);
+        assert_eq!(refused.unwrap().code(), controlapi::Code::Unavailable);
     }
     let (listener, _file) = bind(&socket).unwrap();
     tokio::spawn(serve(store, listener, pending(), Limits::default()));

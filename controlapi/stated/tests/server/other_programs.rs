@@ -2,18 +2,18 @@
 
 use std::time::SystemTime;
 
-use control_authority::Issuer;
-use control_rpc::ca_server::CaServer;
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_rpc::node_ca_server::NodeCaServer;
-use control_testing::docker::fake_engine;
-use control_testing::managers::{Host, Manager, tokens};
-use control_testing::worker::{Worker, certify, connect};
-use control_testing::{PATIENCE, is_linux_or_skip, until_blocking};
-use controlapi::server::root_certificate;
-use controlapi::{CaService, NodeCaService, bootstrap, shutdown};
+use controlapi_authority::Issuer;
+use controlapi_rpc::ca_server::CaServer;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use controlapi_rpc::node_ca_server::NodeCaServer;
 use proposer::Loopback;
 use serde_json::json;
+use stated::server::root_certificate;
+use stated::{CaService, NodeCaService, bootstrap, shutdown};
+use stated_testing::docker::fake_engine;
+use stated_testing::managers::{Host, Manager, tokens};
+use stated_testing::worker::{Worker, certify, connect};
+use stated_testing::{PATIENCE, is_linux_or_skip, until_blocking};
 use store_core::{Query, Read as _, Store};
 use store_objects::IdSource;
 use store_objects::wire::node_spec::Availability;
@@ -65,7 +65,7 @@ async fn joining_a_docker_swarm_fails_before_it_creates_a_node() {
         "127.0.0.1:0",
         "--join",
         &address,
-        &control_testing::with_token(&token),
+        &stated_testing::with_token(&token),
     ];
     let (code, text) = refused(directory.path(), &arguments);
     assert!(

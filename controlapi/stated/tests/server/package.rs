@@ -5,8 +5,8 @@ use std::fs;
 use std::process::Command;
 
 use clap::CommandFactory as _;
-use control_rpc::unlock_key;
-use controlapi::internal::Settings;
+use controlapi_rpc::unlock_key;
+use stated::internal::Settings;
 
 const CONFIGURATION: &str = include_str!("../../package/stated.toml");
 const UNIT: &str = include_str!("../../package/stated.service");

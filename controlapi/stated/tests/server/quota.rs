@@ -1,10 +1,10 @@
 //! `--quota-mib`: beyond the quota, clients cannot create objects, and all else goes on.
 
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::statehouse::{QUOTA_HEADER, StatusRequest};
-use control_testing::docker::{Server, service};
-use control_testing::{create_config, until};
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::statehouse::{QUOTA_HEADER, StatusRequest};
 use serde_json::json;
+use stated_testing::docker::{Server, service};
+use stated_testing::{create_config, until};
 use tonic::Code;
 
 #[tokio::test]

@@ -9,8 +9,8 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::thread;
 
-use control_testing::managers::{Host, Manager, tokens};
-use control_testing::{Stated, command, run};
+use stated_testing::managers::{Host, Manager, tokens};
+use stated_testing::{Stated, command, run};
 
 #[track_caller]
 fn refused(state_dir: &Path, socket: &Path, code: i32, said: &str) {
@@ -92,7 +92,7 @@ fn a_state_directory_that_is_a_file() {
 /// Not even root can write there.
 #[test]
 fn a_state_directory_that_cannot_be_written() {
-    if !control_testing::is_linux_or_skip() {
+    if !stated_testing::is_linux_or_skip() {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
@@ -129,7 +129,7 @@ fn invalid_options() {
     ] {
         let directory = tempfile::tempdir().unwrap();
         let mut command =
-            control_testing::command(&directory.path().join("state"), &directory.path().join("s"));
+            stated_testing::command(&directory.path().join("state"), &directory.path().join("s"));
         // The last occurrence of an option counts.
         let output = command.args([flag, value]).output().unwrap();
         let stderr = String::from_utf8(output.stderr).unwrap();

@@ -3,9 +3,9 @@
 use std::future::poll_fn;
 use std::time::Duration;
 
-use control_testing::{Stated, create, service};
 use futures_util::future::join_all;
 use http_body_util::Full;
+use stated_testing::{Stated, create, service};
 use store_objects::wire::{
     Annotations, CreateServiceRequest, GetServiceRequest, UpdateServiceRequest, Version,
 };

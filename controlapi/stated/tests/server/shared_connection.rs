@@ -7,12 +7,12 @@ mod streams;
 
 use std::time::Duration;
 
-use control_rpc::logs_client::LogsClient;
-use control_testing::managers::{Host, Manager, are_complete, start_steady, tokens};
-use control_testing::{PATIENCE, create_config, until};
+use controlapi_rpc::logs_client::LogsClient;
 use futures_util::future::{select_all, try_join_all};
 use h2::client::SendRequest;
 use hyper::Request;
+use stated_testing::managers::{Host, Manager, are_complete, start_steady, tokens};
+use stated_testing::{PATIENCE, create_config, until};
 use store_objects::wire::{LogSelector, LogSubscriptionOptions, SubscribeLogsRequest};
 use tonic::codegen::Bytes;
 use tonic::transport::Endpoint;

@@ -3,8 +3,8 @@
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-use control_rpc::health_client::HealthClient as SwarmkitHealthClient;
-use control_testing::{PATIENCE, Stated, command, create, socket_in};
+use controlapi_rpc::health_client::HealthClient as SwarmkitHealthClient;
+use stated_testing::{PATIENCE, Stated, command, create, socket_in};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{self, ListServicesRequest, WatchRequest};
 use tokio::task::spawn_blocking;

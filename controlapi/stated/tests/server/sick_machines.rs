@@ -4,15 +4,15 @@ use std::fs;
 use std::process::Command;
 use std::sync::Arc;
 
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::statehouse::{Member, RestoreRequest, SaveRequest, StatusRequest};
-use control_testing::disk::Disk;
-use control_testing::loopback::own_loopback;
-use control_testing::managers::{
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::statehouse::{Member, RestoreRequest, SaveRequest, StatusRequest};
+use proposer_raft::{InProcess, MemberId, Raft, Storage};
+use stated_testing::disk::Disk;
+use stated_testing::loopback::own_loopback;
+use stated_testing::managers::{
     Host, Manager, are_complete, start_on, start_steady, start_three, tokens,
 };
-use control_testing::{PATIENCE, create, create_config, until};
-use proposer_raft::{InProcess, MemberId, Raft, Storage};
+use stated_testing::{PATIENCE, create, create_config, until};
 use store_core::Store;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{Node, Version, WatchRequest};
@@ -180,7 +180,7 @@ async fn the_first_manager_founds_no_second_cluster_after_losing_its_disk() {
         [
             "--join",
             second.server.remote(),
-            &control_testing::with_token(&token),
+            &stated_testing::with_token(&token),
         ]
         .map(str::to_owned),
     );

@@ -2,9 +2,9 @@
 
 use std::pin::Pin;
 
-use control_rpc::watch_server::Watch as _;
-use controlapi::{TRANSACTIONS_BEHIND_MAX, WatchService, shutdown};
+use controlapi_rpc::watch_server::Watch as _;
 use proposer::Loopback;
+use stated::{TRANSACTIONS_BEHIND_MAX, WatchService, shutdown};
 use store_core::{CreateError, Store};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{Secret, Version, WatchMessage, WatchRequest};

@@ -4,9 +4,9 @@
 
 use std::time::{Duration, Instant};
 
-use control_rpc::control_client::ControlClient;
-use control_testing::disk::Disk;
-use control_testing::{PATIENCE, Stated, command, create, create_config, socket_in};
+use controlapi_rpc::control_client::ControlClient;
+use stated_testing::disk::Disk;
+use stated_testing::{PATIENCE, Stated, command, create, create_config, socket_in};
 use store_objects::wire::{ListConfigsRequest, RemoveConfigRequest};
 use tokio::time::sleep;
 use tonic::transport::Channel;

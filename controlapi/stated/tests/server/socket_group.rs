@@ -5,8 +5,8 @@ use std::io::Read as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::Path;
 
-use control_testing::{Stated, command, socket_in};
 use rustix::process::{getegid, geteuid};
+use stated_testing::{Stated, command, socket_in};
 
 /// Returns a group that this user may give files to. For root, it is not the group that new files have anyway.
 fn group() -> u32 {

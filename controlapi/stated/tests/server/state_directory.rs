@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use control_testing::managers::{Host, Manager, tokens};
-use control_testing::{Stated, command, create_config, socket_in, until};
 use proposer_journal::internal::ADVICE;
+use stated_testing::managers::{Host, Manager, tokens};
+use stated_testing::{Stated, command, create_config, socket_in, until};
 use store_objects::wire::{
     ListClustersRequest, ListConfigsRequest, RemoveConfigRequest, UpdateClusterRequest,
 };

@@ -1,7 +1,7 @@
 //! Watches over a real socket.
 
-use control_rpc::control_client::ControlClient;
-use control_testing::{PATIENCE, Stated, create};
+use controlapi_rpc::control_client::ControlClient;
+use stated_testing::{PATIENCE, Stated, create};
 use store_objects::Annotated as _;
 use store_objects::wire::object::Object as Kind;
 use store_objects::wire::select_by::By;
@@ -93,7 +93,7 @@ async fn made(client: &mut ControlClient<Channel>, name: &str) -> Service {
 
 async fn changed(client: &mut ControlClient<Channel>, old: &Service, replicas: u64) -> Service {
     let mut spec = old.spec.clone().unwrap();
-    spec.mode = Some(control_testing::replicated(replicas));
+    spec.mode = Some(stated_testing::replicated(replicas));
     let request = UpdateServiceRequest {
         service_id: old.id.clone(),
         service_version: old.meta.unwrap().version,

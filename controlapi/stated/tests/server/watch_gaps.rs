@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Mutex, OnceLock};
 
-use control_rpc::watch_server::Watch;
-use controlapi::{Shutdown, WatchService, shutdown};
+use controlapi_rpc::watch_server::Watch;
 use proposer::{
     AbortReason, Applied, Change, HistoryError, Incarnation, Loopback, Payload as _, Proposal,
     ProposalId, Proposer, Rejected, Replica, StartError, Tail, Term,
 };
+use stated::{Shutdown, WatchService, shutdown};
 use store_core::{Changes, Store, StoreOptions, Version, WriteError, WriteTx};
 use store_objects::wire::select_by::By;
 use store_objects::wire::watch_request::WatchEntry;

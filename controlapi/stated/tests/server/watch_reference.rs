@@ -26,9 +26,9 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
 
-use control_rpc::watch_server::Watch;
-use controlapi::{ShutdownTrigger, WatchService, shutdown};
+use controlapi_rpc::watch_server::Watch;
 use proposer::Loopback;
+use stated::{ShutdownTrigger, WatchService, shutdown};
 use store_core::{Read, Store};
 use store_objects::wire::object::Object as Kind;
 use store_objects::wire::select_by::By;
@@ -92,7 +92,7 @@ impl Service {
 }
 
 async fn next(messages: &mut Messages) -> WatchMessage {
-    let message = tokio::time::timeout(control_testing::PATIENCE, messages.next());
+    let message = tokio::time::timeout(stated_testing::PATIENCE, messages.next());
     let message = message.await.expect("a message comes");
     message.expect("the stream goes on").unwrap()
 }

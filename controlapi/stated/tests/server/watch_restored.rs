@@ -8,10 +8,10 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
 
-use control_rpc::watch_server::Watch;
-use controlapi::{WatchService, shutdown};
+use controlapi_rpc::watch_server::Watch;
 use proposer::Loopback;
 use proposer_journal::{Journal, JournalOptions};
+use stated::{WatchService, shutdown};
 use store_core::{Read as _, Store};
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{Node, Version, WatchMessage, WatchRequest};

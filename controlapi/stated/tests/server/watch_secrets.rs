@@ -2,11 +2,11 @@
 //!
 //! Regression: `statectl watch secret` showed the data of secrets, and `watch cluster` the root certificate's private key.
 
-use control_rpc::watch_server::Watch as _;
-use control_testing::PATIENCE;
-use controlapi::{WatchService, shutdown};
+use controlapi_rpc::watch_server::Watch as _;
 use proposer::Loopback;
 use prost::Message as _;
+use stated::{WatchService, shutdown};
+use stated_testing::PATIENCE;
 use store_core::Store;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::statehouse::{
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::statehouse::{
     DigestRequest, DigestResponse, Member, RestoreRequest, SaveRequest, StatusRequest,
 };
-use control_testing::{Need, Stated, skip};
+use stated_testing::{Need, Stated, skip};
 use store_objects::wire::{Annotations, ConfigSpec, CreateConfigRequest, ListConfigsRequest};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -254,13 +254,13 @@ async fn stated_restore_keeps_an_existing_directory_and_writes_nothing_beside_it
     fs::write(&file, server.save().await.0.concat()).unwrap();
     let (state, socket) = (
         new.path().join("state"),
-        control_testing::socket_in(new.path()),
+        stated_testing::socket_in(new.path()),
     );
     // A restore that was killed has left its directory.
     for name in ["lost+found", "restoring/log"] {
         fs::create_dir_all(state.join(name)).unwrap();
     }
-    let started = String::from_utf8(control_testing::run(&state, &socket).stderr).unwrap();
+    let started = String::from_utf8(stated_testing::run(&state, &socket).stderr).unwrap();
     assert!(started.contains("run `stated restore` again"), "{started}");
 
     let identity = || {
@@ -270,7 +270,7 @@ async fn stated_restore_keeps_an_existing_directory_and_writes_nothing_beside_it
         )
     };
     let before = identity();
-    let restored = control_testing::command(&state, &socket)
+    let restored = stated_testing::command(&state, &socket)
         .arg("restore")
         .arg(&file)
         .output()

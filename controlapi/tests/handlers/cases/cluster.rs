@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::{Duration, SystemTime};
 
-use control_core::{Control, Refusal};
+use controlapi::{Control, Refusal};
 use pollster::block_on;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

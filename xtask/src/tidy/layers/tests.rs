@@ -33,12 +33,12 @@ fn a_dependency_on_the_same_or_a_higher_layer_is_found() {
         for (from, to) in [
             ("watch-queue", "proposer"),
             ("proposer", "store-core"),
-            ("controlapi", "xtask"),
+            ("stated", "xtask"),
             ("xtask", "store-objects"),
-            ("proposer", "control-testing"),
-            ("store-objects", "control-testing"),
-            ("control-rpc", "store-core"),
-            ("controlapi", "statectl"),
+            ("proposer", "stated-testing"),
+            ("store-objects", "stated-testing"),
+            ("controlapi-rpc", "store-core"),
+            ("statectl", "stated"),
         ] {
             let found = edges(&tree(&[(from, &[(to, kind)])]));
             assert_eq!(found.len(), 1, "{from} -> {to}");
@@ -55,19 +55,14 @@ fn a_member_may_depend_on_itself_in_tests() {
 
 #[test]
 fn the_client_uses_the_server_in_tests_only() {
-    let with = |kind| edges(&tree(&[("statectl", &[("controlapi", kind)])])).len();
+    let with = |kind| edges(&tree(&[("stated", &[("store-cli", kind)])])).len();
     assert_eq!((with(Kind::Normal), with(Kind::Dev)), (1, 0));
 }
 
 #[test]
 fn a_facade_that_needs_the_server_is_found() {
     for kind in [Kind::Normal, Kind::Dev, Kind::Build] {
-        for server in [
-            "controlapi",
-            "controlapi-services",
-            "control-rpc",
-            "control-testing",
-        ] {
+        for server in ["stated", "stated-grpc", "controlapi-rpc", "stated-testing"] {
             let direct = facade(&tree(&[(FACADE, &[(server, kind)])]));
             assert_eq!(direct.len(), 1, "{server}");
             let indirect = facade(&tree(&[
@@ -76,7 +71,7 @@ fn a_facade_that_needs_the_server_is_found() {
                 (server, &[]),
             ]));
             assert_eq!(indirect.len(), 1, "{server}");
-            let path = format!("control-core -> orchestrator -> {server},");
+            let path = format!("controlapi -> orchestrator -> {server},");
             assert!(indirect[0].problem.starts_with(&path), "{}", indirect[0]);
         }
     }
@@ -85,9 +80,9 @@ fn a_facade_that_needs_the_server_is_found() {
 #[test]
 fn the_facade_may_use_a_crate_whose_own_tests_need_the_server() {
     let good = tree(&[
-        (FACADE, &[("control-rules", Kind::Normal)]),
-        ("control-rules", &[("controlapi", Kind::Dev)]),
-        ("controlapi", &[(FACADE, Kind::Normal)]),
+        (FACADE, &[("controlapi-rules", Kind::Normal)]),
+        ("controlapi-rules", &[("stated", Kind::Dev)]),
+        ("stated", &[(FACADE, Kind::Normal)]),
     ]);
     assert!(facade(&good).is_empty());
 }
@@ -128,7 +123,7 @@ fn a_restricted_package_in_its_layer_is_accepted() {
     let good = tree(&[
         ("store-objects", &[("prost", Kind::Normal)]),
         (
-            "controlapi",
+            "stated",
             &[("tokio", Kind::Normal), ("anyhow", Kind::Normal)],
         ),
         ("xtask", &[("tonic-prost-build", Kind::Normal)]),
@@ -163,7 +158,7 @@ fn an_indirect_dependency_on_a_restricted_package_is_found() {
 #[test]
 fn anyhow_in_the_library_of_a_binary_package_is_found() {
     let code = "//! X.\nuse anyhow::Result;\n";
-    let mut mixed = tree(&[("controlapi", &[])])
+    let mut mixed = tree(&[("stated", &[])])
         .with("controlapi/stated/src/lib.rs", "//! See `anyhow::Error`.\n")
         .with("controlapi/stated/src/server.rs", code)
         .with("controlapi/stated/src/bin/stated.rs", code)
@@ -174,14 +169,20 @@ fn anyhow_in_the_library_of_a_binary_package_is_found() {
     let targets = &mut mixed.metadata.packages[0].targets;
     targets.push(Target::new("lib", "controlapi/stated/src/lib.rs"));
     targets.push(Target::new("bin", "controlapi/stated/src/bin/stated.rs"));
-    targets.push(Target::new("bin", "controlapi/stated/src/bin/statectl/main.rs"));
+    targets.push(Target::new(
+        "bin",
+        "controlapi/stated/src/bin/statectl/main.rs",
+    ));
     let found: Vec<_> = anyhow_in_binaries(&mixed)
         .into_iter()
         .map(|f| f.at)
         .collect();
     assert_eq!(
         found,
-        ["controlapi/stated/src/bin/other.rs", "controlapi/stated/src/server.rs"]
+        [
+            "controlapi/stated/src/bin/other.rs",
+            "controlapi/stated/src/server.rs"
+        ]
     );
 }
 

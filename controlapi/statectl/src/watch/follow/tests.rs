@@ -3,15 +3,15 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
-use control_rpc::ca_client::CaClient;
-use control_rpc::control_client::ControlClient;
-use control_rpc::logs_client::LogsClient;
-use control_rpc::node_ca_client::NodeCaClient;
-use control_rpc::statehouse::backup_client::BackupClient;
-use control_rpc::statehouse::lock_client::LockClient;
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::watch_client::WatchClient;
-use control_rpc::watch_server::{Watch, WatchServer};
+use controlapi_rpc::ca_client::CaClient;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::logs_client::LogsClient;
+use controlapi_rpc::node_ca_client::NodeCaClient;
+use controlapi_rpc::statehouse::backup_client::BackupClient;
+use controlapi_rpc::statehouse::lock_client::LockClient;
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::watch_client::WatchClient;
+use controlapi_rpc::watch_server::{Watch, WatchServer};
 use store_objects::wire::watch_message::Event;
 use tempfile::TempDir;
 use tokio::net::UnixListener;
@@ -103,7 +103,7 @@ async fn perform(acts: Vec<Vec<Step>>, resume_from: Option<u64>) -> Outcome {
     let directory = TempDir::new().unwrap();
     let channel = serve(play.clone(), &directory).await;
     let mut client = Client {
-        freshness: control_rpc::Freshness::default(),
+        freshness: controlapi_rpc::Freshness::default(),
         backup: BackupClient::new(channel.clone()),
         ca: CaClient::new(channel.clone()),
         nodes: NodeCaClient::new(channel.clone()),

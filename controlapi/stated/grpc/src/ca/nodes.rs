@@ -4,14 +4,14 @@
 
 use std::fmt;
 
-use control_authority::is_same_token;
-use control_core::plumbing::{cluster_object, require_state};
-use control_core::{NodeRefusal, Refusal};
-use control_rpc::node_ca_server::NodeCa;
-use controlapi_manager::join::AS_MANAGER_HEADER;
-use controlapi_manager::peer::Peer;
-use controlapi_manager::return_token;
-use controlapi_manager::shutdown::Shutdown;
+use controlapi::internal::{cluster_object, require_state};
+use controlapi::{NodeRefusal, Refusal};
+use controlapi_authority::is_same_token;
+use controlapi_rpc::node_ca_server::NodeCa;
+use stated_manager::join::AS_MANAGER_HEADER;
+use stated_manager::peer::Peer;
+use stated_manager::return_token;
+use stated_manager::shutdown::Shutdown;
 use store_core::{Read as _, Store, Watch, WriteTx};
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::Membership;

@@ -16,10 +16,10 @@ use std::future::ready;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use control_authority::{self as authority, BACKDATED, Issuer, rotated};
-use control_core::plumbing::{cluster_object, uses_root_of};
-use controlapi_manager::background::write_each;
-use controlapi_manager::clock;
+use controlapi::internal::{cluster_object, uses_root_of};
+use controlapi_authority::{self as authority, BACKDATED, Issuer, rotated};
+use stated_manager::background::write_each;
+use stated_manager::clock;
 use store_core::{
     Change, Event, Follow, Followed, Kind, Object as _, Query, Read as _, Snapshot, Store,
     UpdateError, Watch, WatchEnd, WriteTx,
@@ -267,9 +267,9 @@ fn updated(node: &Node, issuer: &Issuer, is_rotating: bool, now: SystemTime) -> 
 mod tests {
     use std::time::Duration;
 
-    use control_authority::{new_root, signing_request};
-    use controlapi_manager::bootstrap::bootstrap;
+    use controlapi_authority::{new_root, signing_request};
     use proposer::Loopback;
+    use stated_manager::bootstrap::bootstrap;
     use store_objects::IdSource;
     use store_objects::wire::NodeSpec;
     use tokio::task::yield_now;

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use control_rules::Steps;
+use controlapi_rules::Steps;
 use store_core::{Query, Read as _, Snapshot};
 use store_objects::wire::{IpamConfig, Network, NetworkAttachment, Node, Service, Task};
 use store_objects::{AddressRange, Id, Orchestration, Subnet, network, service, task};
 
-/// Returns the value of [`ADDRESSES_HEADER`](control_rpc::statehouse::ADDRESSES_HEADER). It is wrong if the steps run out.
+/// Returns the value of [`ADDRESSES_HEADER`](controlapi_rpc::statehouse::ADDRESSES_HEADER). It is wrong if the steps run out.
 pub(super) fn counts(view: &Snapshot<Orchestration>, network: &Network, steps: &Steps) -> String {
     let held = held(view, network, steps);
     let count = |config: &IpamConfig| {

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use control_core::{BoxFuture, Manager};
-use controlapi_manager::cluster::{Cluster, Leader};
-use controlapi_manager::node::presence;
+use controlapi::{BoxFuture, Manager};
+use stated_manager::cluster::{Cluster, Leader};
+use stated_manager::node::presence;
 use store_objects::wire::Node;
 use tokio::time::sleep;
 
@@ -41,7 +41,7 @@ impl Manager for ThisManager {
     }
 
     fn local_network<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Option<String>> {
-        Box::pin(async { control_docker::local_network(self.engine.as_ref()?, name).await })
+        Box::pin(async { controlapi_docker::local_network(self.engine.as_ref()?, name).await })
     }
 
     fn replicates_to(&self, node: &str) -> bool {

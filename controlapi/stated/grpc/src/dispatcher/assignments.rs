@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::time::Duration;
 
-use control_core::NodeRefusal;
-use controlapi_manager::socket_mounts;
+use controlapi::NodeRefusal;
 use orchestrator::is_attachment;
+use stated_manager::socket_mounts;
 use store_core::{Change, Event, Follow, Followed, Read as _, Snapshot, Watch, WatchEnd};
 use store_objects::internal::notes::without_notes;
 use store_objects::task::{self, has_ended, state};

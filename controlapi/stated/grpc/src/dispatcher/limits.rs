@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::mem::take;
 
-use control_core::plumbing::shortened;
-use control_rules::Invalid;
+use controlapi::internal::shortened;
+use controlapi_rules::Invalid;
 use orchestrator::OBJECT_BYTES_MAX;
 use prost::Message;
 use store_objects::wire::generic_resource::Resource;

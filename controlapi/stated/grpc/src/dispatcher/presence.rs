@@ -7,8 +7,8 @@ use std::collections::HashMap;
 use std::mem;
 use std::time::{Duration, SystemTime};
 
-use control_core::NodeRefusal;
-use controlapi_manager::shutdown::{Shutdown, ShutdownTrigger, channel};
+use controlapi::NodeRefusal;
+use stated_manager::shutdown::{Shutdown, ShutdownTrigger, channel};
 use store_core::Epoch;
 use tokio::time::Instant;
 

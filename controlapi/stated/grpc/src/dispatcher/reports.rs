@@ -9,8 +9,8 @@ use std::mem;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use control_core::{NodeRefusal, Refusal};
-use controlapi_manager::background::write_each;
+use controlapi::{NodeRefusal, Refusal};
+use stated_manager::background::write_each;
 use store_core::{Read as _, UpdateError, WriteTx};
 use store_objects::internal::notes::Note;
 use store_objects::task::{has_ended, is_wanted, state};
@@ -233,9 +233,9 @@ fn time(status: &TaskStatus) -> Option<SystemTime> {
 
 #[cfg(test)]
 mod tests {
-    use controlapi_manager::cluster::Cluster;
-    use controlapi_manager::shutdown::channel;
     use proposer::Loopback;
+    use stated_manager::cluster::Cluster;
+    use stated_manager::shutdown::channel;
     use store_core::Store;
     use tokio::time::{Instant, advance};
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use control_core::Refusal;
-use control_rpc::dispatcher_server::Dispatcher as Methods;
-use controlapi_manager::peer::{Dialled, Peer, Reached};
+use controlapi::Refusal;
+use controlapi_rpc::dispatcher_server::Dispatcher as Methods;
 use ring::rand::{SecureRandom as _, SystemRandom};
+use stated_manager::peer::{Dialled, Peer, Reached};
 use store_objects::wire::{
     AssignmentsMessage, AssignmentsRequest, HeartbeatRequest, HeartbeatResponse, SessionMessage,
     SessionRequest, TasksMessage, TasksRequest, UpdateTaskStatusRequest, UpdateTaskStatusResponse,

@@ -1,12 +1,12 @@
 //! The stream of a session: what a node has to know about itself and the cluster.
 
-use control_core::plumbing::cluster_object;
-use control_core::{NodeRefusal, Refusal};
-use controlapi_manager::addresses::{Resolved, seen_from};
-use controlapi_manager::cluster::{Cluster as Managers, ManagerStatus};
-use controlapi_manager::gossip;
-use controlapi_manager::peer::{Dialled, Peer, Reached};
-use controlapi_manager::shutdown::Shutdown;
+use controlapi::internal::cluster_object;
+use controlapi::{NodeRefusal, Refusal};
+use stated_manager::addresses::{Resolved, seen_from};
+use stated_manager::cluster::{Cluster as Managers, ManagerStatus};
+use stated_manager::gossip;
+use stated_manager::peer::{Dialled, Peer, Reached};
+use stated_manager::shutdown::Shutdown;
 use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WriteTx};
 use store_objects::pairing::{self, LOCAL_ADDRESSES_LABEL};
 use store_objects::wire::node_status::State;

@@ -7,8 +7,8 @@ use std::mem::replace;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use control_core::plumbing::{cluster_object, orphan};
-use controlapi_manager::background::write_each;
+use controlapi::internal::{cluster_object, orphan};
+use stated_manager::background::write_each;
 use store_core::{Query, Read as _, Snapshot, Store, UpdateError, WriteTx};
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::node_status::State;
@@ -257,10 +257,10 @@ fn set_state(
 
 #[cfg(test)]
 mod tests {
-    use controlapi_manager::cluster::Cluster;
-    use controlapi_manager::node::new_manager;
-    use controlapi_manager::shutdown::channel;
     use proposer::Loopback;
+    use stated_manager::cluster::Cluster;
+    use stated_manager::node::new_manager;
+    use stated_manager::shutdown::channel;
     use store_objects::pairing::PROGRAM;
     use store_objects::wire::Shared;
     use tokio::time::timeout;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use control_core::{NodeRefusal, Refusal};
-use control_rpc::log_broker_server::LogBroker;
-use control_rules::Invalid;
-use controlapi_manager::peer::Peer;
-use controlapi_manager::shutdown::Shutdown;
+use controlapi::{NodeRefusal, Refusal};
+use controlapi_rpc::log_broker_server::LogBroker;
+use controlapi_rules::Invalid;
+use stated_manager::peer::Peer;
+use stated_manager::shutdown::Shutdown;
 use store_objects::wire::{
     ListenSubscriptionsRequest, PublishLogsMessage, PublishLogsResponse, SubscribeLogsMessage,
     SubscriptionMessage,

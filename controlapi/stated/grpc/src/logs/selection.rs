@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use control_core::Refusal;
-use control_rules::Invalid;
+use controlapi::Refusal;
+use controlapi_rules::Invalid;
 use store_core::{Query, Read as _, Snapshot};
 use store_objects::wire::{LogSelector, Task, TaskState};
 use store_objects::{Id, Orchestration, task};

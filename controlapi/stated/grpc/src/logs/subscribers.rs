@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use control_core::plumbing::shortened;
-use control_rpc::logs_server::Logs;
-use controlapi_manager::cluster::{Cluster, Leader};
-use controlapi_manager::shutdown::Shutdown;
+use controlapi::internal::shortened;
+use controlapi_rpc::logs_server::Logs;
+use stated_manager::cluster::{Cluster, Leader};
+use stated_manager::shutdown::Shutdown;
 use store_core::{Change, Event, Followed, Read as _, Snapshot, Store, Watch};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{

@@ -7,9 +7,9 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_core::Refusal;
-use control_rpc::statehouse::backup_server::Backup;
-use control_rpc::statehouse::{CheckBackupResponse, RestoreRequest};
+use controlapi::Refusal;
+use controlapi_rpc::statehouse::backup_server::Backup;
+use controlapi_rpc::statehouse::{CheckBackupResponse, RestoreRequest};
 use proposer::internal::backup;
 use proposer::{FollowError, Follower};
 use store_core::{Snapshot, Store};

@@ -1,6 +1,6 @@
 //! The digest of this member's state at a version that others choose.
 
-use control_core::Refusal;
+use controlapi::Refusal;
 use store_core::{Digest, Version};
 use store_objects::Orchestration;
 use store_service::internal::TrackedState;

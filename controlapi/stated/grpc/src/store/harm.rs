@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use control_core::plumbing::{RECORD_PREFIX, cluster_object, is_revoked, is_to_be_worker};
-use controlapi_manager::autolock::Setting;
+use controlapi::internal::{RECORD_PREFIX, cluster_object, is_revoked, is_to_be_worker};
 use orchestrator::is_attachment;
+use stated_manager::autolock::Setting;
 use store_core::{Kind, Object, Query, Read, Snapshot};
 use store_objects::pairing::{PROGRAM, is_manager_process};
 use store_objects::wire::node_spec::Availability;

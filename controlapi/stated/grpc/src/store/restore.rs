@@ -3,13 +3,13 @@
 use std::cell::Cell;
 use std::io::{self, Read};
 
-use control_core::Refusal;
-use control_core::plumbing::{TOO_LARGE, keep_access};
-use control_rpc::statehouse::{RestoreRequest, RestoreResponse, WARNINGS_HEADER};
-use control_rules::{Code, Invalid};
-use controlapi_manager::bootstrap::{bootstrap, is_complete};
+use controlapi::Refusal;
+use controlapi::internal::{TOO_LARGE, keep_access};
+use controlapi_rpc::statehouse::{RestoreRequest, RestoreResponse, WARNINGS_HEADER};
+use controlapi_rules::{Code, Invalid};
 use proposer::{AbortReason, RestoreError};
 use prost::bytes::{Buf as _, Bytes};
+use stated_manager::bootstrap::{bootstrap, is_complete};
 use store_core::{RestoreStateError, Store, TransactionError, WriteTx};
 use store_objects::{IdSource, Orchestration};
 use tokio::runtime::Handle;

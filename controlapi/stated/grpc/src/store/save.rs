@@ -3,8 +3,8 @@
 use std::cell::Cell;
 use std::io::{self, Write};
 
-use control_core::Refusal;
-use control_rpc::statehouse::SaveResponse;
+use controlapi::Refusal;
+use controlapi_rpc::statehouse::SaveResponse;
 use store_core::Store;
 use store_core::internal::Progress;
 use store_objects::Orchestration;

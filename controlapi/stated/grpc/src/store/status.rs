@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::statehouse::{DigestRequest, DigestResponse, Member, StatusResponse};
-use controlapi_manager::cluster::{Cluster, Leader, ManagerStatus};
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::statehouse::{DigestRequest, DigestResponse, Member, StatusResponse};
+use stated_manager::cluster::{Cluster, Leader, ManagerStatus};
 use store_core::{Store, Version};
 use store_objects::Orchestration;
 use store_service::internal::TrackedState;

@@ -13,7 +13,7 @@ mod indexed;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use control_core::Refusal;
+use controlapi::Refusal;
 use store_core::Watch;
 use store_objects::wire::select_by::By;
 use store_objects::wire::watch_request::WatchEntry;

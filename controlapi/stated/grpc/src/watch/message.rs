@@ -3,7 +3,7 @@
 //! Updates that change only secret parts are sent, too: the object has a new version, and the client's next update would
 //! fail without it.
 
-use control_core::plumbing::public_object;
+use controlapi::internal::public_object;
 use orchestrator::fill_in_networks;
 use store_core::{Event, EventBatch, Store};
 use store_objects::Orchestration;

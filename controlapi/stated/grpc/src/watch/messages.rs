@@ -6,9 +6,9 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use control_core::{Refusal, WatchEnded};
-use control_rpc::blocking;
-use controlapi_manager::shutdown::Shutdown;
+use controlapi::{Refusal, WatchEnded};
+use controlapi_rpc::blocking;
+use stated_manager::shutdown::Shutdown;
 use store_core::plumbing::SubscriptionStream;
 use store_core::{Epoch, EventBatch, HistoryError, Store, Subscription, Version, WatchEnd};
 use store_objects::Orchestration;

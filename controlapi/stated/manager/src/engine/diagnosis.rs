@@ -8,9 +8,9 @@ use std::path::Path;
 use std::time::SystemTime;
 use std::{fs, slice};
 
-use control_authority::{Credentials, WORKER};
-use control_core::plumbing::{cluster_object, is_revoked};
-use control_rpc::SocketAddress;
+use controlapi::internal::{cluster_object, is_revoked};
+use controlapi_authority::{Credentials, WORKER};
+use controlapi_rpc::SocketAddress;
 use prost_types::Timestamp;
 use store_core::{Query, Read as _, Snapshot};
 use store_objects::pairing::is_manager_process;
@@ -165,7 +165,7 @@ impl Situation<'_> {
 mod tests {
     use std::time::Duration;
 
-    use control_authority::{Issuer, new_root, signing_request};
+    use controlapi_authority::{Issuer, new_root, signing_request};
     use proposer::Loopback;
     use store_core::Store;
     use store_objects::IdSource;

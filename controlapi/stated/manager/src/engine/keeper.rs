@@ -10,7 +10,7 @@
 use std::mem::{Discriminant, discriminant};
 use std::time::Duration;
 
-use control_core::plumbing::cluster_object;
+use controlapi::internal::cluster_object;
 use futures_util::future::BoxFuture;
 use store_core::{Read as _, Snapshot, Store};
 use store_objects::wire::Node;

@@ -3,7 +3,7 @@
 //! The leader probes the address in a follower's report. For its own address it needs a follower: it names the address in its description,
 //! and a follower that has reached it there says so in a report.
 
-use control_core::Refusal;
+use controlapi::Refusal;
 use store_core::Read as _;
 use store_objects::wire::Node;
 use store_objects::{Id, pairing};

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use control_authority::{Identity, WORKER};
+use controlapi_authority::{Identity, WORKER};
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -70,7 +70,7 @@ impl ClientCertVerifier for ClientVerifier {
 mod tests {
     use std::time::{Duration, SystemTime};
 
-    use control_authority::{Issuer, new_root, signing_request};
+    use controlapi_authority::{Issuer, new_root, signing_request};
     use rustls::RootCertStore;
     use rustls::pki_types::pem::PemObject as _;
     use rustls::server::WebPkiClientVerifier;

@@ -6,8 +6,8 @@
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
-use control_authority::Identity;
-use controlapi_manager::peer::Peer;
+use controlapi_authority::Identity;
+use stated_manager::peer::Peer;
 use tonic::codegen::http::{HeaderMap, HeaderValue};
 
 use crate::caller::Caller;

@@ -24,9 +24,9 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 
-use control_core::Refusal;
-use controlapi_manager::cluster::{Cluster, ConnectError};
+use controlapi::Refusal;
 use http_body_util::Full;
+use stated_manager::cluster::{Cluster, ConnectError};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tonic::body::Body;

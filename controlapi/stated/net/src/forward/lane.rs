@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use controlapi_manager::cluster::STREAM_WINDOW;
+use stated_manager::cluster::STREAM_WINDOW;
 use tonic::transport::Endpoint;
 
 use super::one_task::OneTask;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_core::plumbing::{require_state, unreadable};
-use control_rpc::Freshness;
-use controlapi_manager::cluster::Leader;
+use controlapi::internal::{require_state, unreadable};
+use controlapi_rpc::Freshness;
 use proposer::AbortReason;
+use stated_manager::cluster::Leader;
 use tokio::time::timeout;
 use tonic::Status;
 use tonic::body::Body;

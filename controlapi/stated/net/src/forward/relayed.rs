@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use control_core::Refusal;
+use controlapi::Refusal;
 use http_body::{Body as _, Frame};
 use http_body_util::{BodyExt as _, Full};
 use tonic::Status;

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use controlapi_services::clients::Call;
+use stated_grpc::clients::Call;
 
 /// The state of a body's wait for memory.
 #[derive(Default)]

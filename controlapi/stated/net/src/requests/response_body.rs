@@ -4,9 +4,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use control_rpc::aside;
-use controlapi_services::clients::{Call, InProgress, ResponsePermits};
+use controlapi_rpc::aside;
 use http_body::{Frame, SizeHint};
+use stated_grpc::clients::{Call, InProgress, ResponsePermits};
 use tokio::sync::OwnedSemaphorePermit;
 use tonic::Status;
 use tonic::body::Body;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use controlapi_manager::autolock::Setting;
-use controlapi_manager::network_keys::seconds;
 use proposer::Key;
+use stated_manager::autolock::Setting;
+use stated_manager::network_keys::seconds;
 use store_objects::StoreObject;
 use store_objects::wire::node_spec::Membership;
 use store_objects::wire::{Cluster, Node, NodeRole};

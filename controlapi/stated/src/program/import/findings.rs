@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use control_authority::Issuer;
-use control_core::plumbing::is_to_be_worker;
-use control_import::Swarm;
+use controlapi::internal::is_to_be_worker;
+use controlapi_authority::Issuer;
+use controlapi_import::Swarm;
 use orchestrator::Constraint;
 use store_objects::StoreObject;
 use store_objects::pairing::mounts_docker_socket;

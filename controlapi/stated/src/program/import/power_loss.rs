@@ -34,7 +34,8 @@ fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 fn an_import_is_complete_or_can_be_repeated() {
     check(8, |run: &mut Run<bool>| {
         let swarm = files(
-            &Path::new(env!("CARGO_MANIFEST_DIR")).join("import/tests/fixtures/docker-20.10/plain"),
+            &Path::new(env!("CARGO_MANIFEST_DIR"))
+                .join("../import/tests/fixtures/docker-20.10/plain"),
         );
         let [source, kept, dir] = ["docker/swarm", "docker/swarm.before-import", "var/state"]
             .map(|name| run.dir.join(name));

@@ -4,10 +4,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use control_core::plumbing::cluster_object;
-use controlapi_manager::autolock::Setting;
+use controlapi::internal::cluster_object;
 use proposer::Key;
 use proposer_journal::{Journal, JournalOptions, JournalStats};
+use stated_manager::autolock::Setting;
 use store_core::Store;
 use store_objects::Orchestration;
 

@@ -5,10 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use control_authority::{Issuer, signing_request};
-use controlapi_server::socket::for_shell;
+use controlapi_authority::{Issuer, signing_request};
 use proposer::internal::files::{create_dir, write_file};
 use serde_json::json;
+use stated_net::socket::for_shell;
 use store_objects::wire::{Cluster, NodeRole};
 
 use super::failure::{cannot, refused};

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, Id};
-use control_rpc::text;
+use controlapi_rpc::text;
 use toml::{Spanned, Value};
 
 /// The file and the line of each option that the file sets, by the option's name.

@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory as _, FromArgMatches as _, Id, Parser as _};
-use control_authority::is_token_of;
-use controlapi_manager::certificate_file;
+use controlapi_authority::is_token_of;
+use stated_manager::certificate_file;
 
 use super::file::{self, Places};
 use super::{LISTEN_REMOTE, POOL_OPTIONS, Settings};

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use controlapi_manager::addresses::{ELSEWHERE, is_local, source_towards};
 use if_addrs::{Interface, get_if_addrs};
+use stated_manager::addresses::{ELSEWHERE, is_local, source_towards};
 
 /// The port of an address that names none.
 pub(super) const PORT: u16 = 2377;

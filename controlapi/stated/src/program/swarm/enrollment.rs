@@ -7,11 +7,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use controlapi_manager::addresses::is_local;
-use controlapi_manager::engine::JoinOptions;
 use proposer::internal::files::{create_dir, write_file};
 use proposer_journal::internal::failed;
 use serde::{Deserialize, Serialize};
+use stated_manager::addresses::is_local;
+use stated_manager::engine::JoinOptions;
 
 use super::addresses;
 use crate::program::error::RunError;

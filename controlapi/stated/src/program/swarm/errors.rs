@@ -1,9 +1,9 @@
 //! The errors for Docker's clients. A text begins with Docker's where there is one, because clients match on it.
 
-use control_docker::ChangeError;
-use controlapi_manager::engine::EngineError;
-use controlapi_manager::join::JoinError;
+use controlapi_docker::ChangeError;
 use hyper::StatusCode;
+use stated_manager::engine::EngineError;
+use stated_manager::join::JoinError;
 
 use crate::program::error::RunError;
 

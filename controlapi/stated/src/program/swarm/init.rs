@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use control_authority::{Certificate, rotated};
-use control_core::Refusal;
-use control_core::plumbing::{cluster_object, configure};
-use control_docker::{ChangeError, Init, Reply};
-use controlapi_manager::bootstrap::default_spec;
+use controlapi::Refusal;
+use controlapi::internal::{cluster_object, configure};
+use controlapi_authority::{Certificate, rotated};
+use controlapi_docker::{ChangeError, Init, Reply};
 use proposer_journal::internal::Vault;
+use stated_manager::bootstrap::default_spec;
 use store_core::{Store, StoreOptions, WriteTx};
 use store_objects::wire::Cluster;
 use store_objects::{Orchestration, defaults};
@@ -138,7 +138,7 @@ fn check_spec(init: &Init) -> Result<(), ChangeError> {
             "invalid root certificates; SigningCACert must be an X.509 certificate in PEM",
         ));
     }
-    control_rules::cluster_spec(Some(&spec))
+    controlapi_rules::cluster_spec(Some(&spec))
         .map(drop)
         .map_err(|invalid| refused(invalid.into()))
 }

@@ -2,14 +2,14 @@
 //!
 //! The engine joins before the manager does. A failure of the engine is easy to undo, but a manager with a vote cannot simply disappear.
 
-use control_authority::Credentials;
-use control_core::NodeRefusal;
-use control_docker::{ChangeError, Join};
-use control_rpc::control_client::ControlClient;
-use controlapi_manager::addresses::resolve;
-use controlapi_manager::engine::{Engine, Swarm, fixed_address};
-use controlapi_manager::join::{self, JoinError};
+use controlapi::NodeRefusal;
+use controlapi_authority::Credentials;
+use controlapi_docker::{ChangeError, Join};
+use controlapi_rpc::control_client::ControlClient;
 use proposer_raft::Storage;
+use stated_manager::addresses::resolve;
+use stated_manager::engine::{Engine, Swarm, fixed_address};
+use stated_manager::join::{self, JoinError};
 use store_objects::wire::{GetNodeRequest, ListClustersRequest, RemoveNodeRequest};
 use tonic::Code;
 

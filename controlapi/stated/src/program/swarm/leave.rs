@@ -1,8 +1,8 @@
 //! `docker swarm leave`. As with Docker, the other managers are not told: they count this one as unreachable until it is demoted.
 
-use control_docker::{ChangeError, Reply};
-use controlapi_manager::engine::{Engine, EngineError, Swarm};
+use controlapi_docker::{ChangeError, Reply};
 use hyper::StatusCode;
+use stated_manager::engine::{Engine, EngineError, Swarm};
 
 use super::enrollment::{Enrollment, Plan, Step};
 use super::{errors, state_files};

@@ -4,12 +4,12 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_docker::{Change, ChangeError, Reply};
-use controlapi_manager::Manager;
-use controlapi_manager::cluster::{Leader, ManagerStatus};
-use controlapi_manager::engine::{Engine, worker_token};
-use controlapi_manager::member_name::member_id;
+use controlapi_docker::{Change, ChangeError, Reply};
 use proposer_journal::internal::Vault;
+use stated_manager::Manager;
+use stated_manager::cluster::{Leader, ManagerStatus};
+use stated_manager::engine::{Engine, worker_token};
+use stated_manager::member_name::member_id;
 use store_core::{Read as _, Store};
 use store_objects::wire::Node;
 use store_objects::wire::node_status::State;

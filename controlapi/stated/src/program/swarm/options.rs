@@ -7,10 +7,10 @@ use std::fmt::Display;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
-use control_docker::{ChangeError, Init, NodeOptions};
-use control_rpc::split_host_port;
-use controlapi_manager::engine::JoinOptions;
-use controlapi_server::remote::{Remote, RemoteError};
+use controlapi_docker::{ChangeError, Init, NodeOptions};
+use controlapi_rpc::split_host_port;
+use stated_manager::engine::JoinOptions;
+use stated_net::remote::{Remote, RemoteError};
 use store_objects::defaults;
 
 use super::addresses;

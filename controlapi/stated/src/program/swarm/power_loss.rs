@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::sync::LazyLock;
 
-use control_core::plumbing::cluster_object;
-use controlapi_manager::certificate_file;
+use controlapi::internal::cluster_object;
 use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::for_each_seed;
+use stated_manager::certificate_file;
 use store_core::{Read as _, StoreOptions};
 use store_objects::Id;
 use store_objects::wire::Node;
@@ -22,7 +22,7 @@ use crate::program::{open, unlock};
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
 
 pub(in crate::program) fn check<P: Clone + Default>(moments: usize, program: fn(&mut Run<P>)) {
-    if control_testing::is_linux_or_skip() {
+    if stated_testing::is_linux_or_skip() {
         for_each_seed("cargo test --workspace --lib power_loss::", 1, |seed| {
             simulate(seed, moments, program);
         });

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use control_docker::ChangeError;
-use controlapi_manager::engine::{Engine, Swarm};
-use controlapi_server::remote::Remote;
+use controlapi_docker::ChangeError;
 use hyper::StatusCode;
 use proposer_journal::internal::Vault;
+use stated_manager::engine::{Engine, Swarm};
+use stated_net::remote::Remote;
 
 use super::enrollment::Enrollment;
 use super::{errors, state_files};

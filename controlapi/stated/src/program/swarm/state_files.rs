@@ -8,10 +8,10 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use controlapi_manager::{certificate_file, demotion};
 use proposer::StartError;
 use proposer::internal::files::{create_dir, flush_dir};
 use prost_types::Timestamp;
+use stated_manager::{certificate_file, demotion};
 
 use super::enrollment::{self, Enrollment, Step, unusable};
 use crate::program::error::RunError;

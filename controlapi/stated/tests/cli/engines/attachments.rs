@@ -1,6 +1,6 @@
 //! Containers of `docker run` on a network of the cluster.
 
-use control_testing::until_blocking;
+use stated_testing::until_blocking;
 
 use super::lab::{IMAGE, Machine};
 

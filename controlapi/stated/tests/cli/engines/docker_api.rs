@@ -1,6 +1,6 @@
 //! The Docker socket of a manager with an engine.
 
-use control_testing::until_blocking;
+use stated_testing::until_blocking;
 
 use super::lab::{IMAGE, Machine};
 use crate::statectl::Terminal;

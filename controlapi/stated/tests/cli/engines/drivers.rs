@@ -1,6 +1,6 @@
 //! Networks that each engine creates by itself, and the options for the data path.
 
-use control_testing::until_blocking;
+use stated_testing::until_blocking;
 
 use super::lab::{IMAGE, Machine};
 use crate::statectl::Terminal;

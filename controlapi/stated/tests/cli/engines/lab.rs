@@ -6,8 +6,8 @@ use std::io::Read as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use control_testing::{Stated, command, inside, socket_in, spawn, until_blocking};
 use rustix::process::{Pid, Signal, getuid, kill_process};
+use stated_testing::{Stated, command, inside, socket_in, spawn, until_blocking};
 use tempfile::TempDir;
 
 use crate::statectl::Terminal;

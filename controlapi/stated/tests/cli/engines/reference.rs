@@ -7,11 +7,11 @@ use std::os::fd::OwnedFd;
 use std::thread;
 use std::time::Duration;
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::worker::{Worker, certify, connect};
-use control_testing::{spawn, until_blocking};
-use controlapi::server::root_certificate;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
 use serde_json::{Value, json};
+use stated::server::root_certificate;
+use stated_testing::worker::{Worker, certify, connect};
+use stated_testing::{spawn, until_blocking};
 use store_objects::wire::assignment::Item;
 use store_objects::wire::node_spec::Availability;
 use tokio::runtime::Runtime;

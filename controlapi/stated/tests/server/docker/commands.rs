@@ -1,7 +1,7 @@
 //! The commands of the real `docker`, against a manager without workers.
 
-use control_testing::docker::{Server, docker_version};
-use control_testing::{Need, skip};
+use stated_testing::docker::{Server, docker_version};
+use stated_testing::{Need, skip};
 
 /// On each line a command, and a part of its output after `=>` if it succeeds, or after `!>` if it fails.
 const SESSION: &str = "\

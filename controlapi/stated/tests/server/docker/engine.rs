@@ -6,8 +6,8 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::PathBuf;
 use std::{fs, thread};
 
-use control_testing::docker::{Server, head, service};
 use serde_json::{Value, json};
+use stated_testing::docker::{Server, head, service};
 use tempfile::TempDir;
 
 const RAW_HEAD: &str = "HTTP/1.1 200 OK\r\nContent-Type: application/vnd.docker.raw-stream\r\n\r\n";

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use control_testing::docker::{Api, CONFLICT, Server, recorded, service};
 use serde_json::{Value, json};
+use stated_testing::docker::{Api, CONFLICT, Server, recorded, service};
 
 /// The cases with another status than Docker's.
 const OTHER_STATUS: &[(&str, u16)] = &[

@@ -9,14 +9,14 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
 use std::process::Command;
 
-use control_testing::docker::{Api, fake_engine, head};
-use control_testing::managers::{Host, Manager, tokens};
-use control_testing::worker::{certify, connect};
-use control_testing::{
+use serde_json::json;
+use stated::server::root_certificate;
+use stated_testing::docker::{Api, fake_engine, head};
+use stated_testing::managers::{Host, Manager, tokens};
+use stated_testing::worker::{certify, connect};
+use stated_testing::{
     PATIENCE, Stated, abstract_address, command, inside, is_linux_or_skip, socket_in, until,
 };
-use controlapi::server::root_certificate;
-use serde_json::json;
 use store_objects::pairing::socket_id;
 use store_objects::wire::node_spec::Availability;
 

@@ -6,10 +6,10 @@ use std::path::Path;
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 
-use control_testing::docker::Server;
-use control_testing::worker::start_all;
-use control_testing::{PATIENCE, Stated, command, socket_in, until};
 use serde_json::{Value, json};
+use stated_testing::docker::Server;
+use stated_testing::worker::start_all;
+use stated_testing::{PATIENCE, Stated, command, socket_in, until};
 use store_objects::wire::{
     Annotations, CreateNetworkRequest, ListClustersRequest, ListNodesRequest, NetworkSpec,
 };

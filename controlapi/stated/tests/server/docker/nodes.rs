@@ -2,11 +2,11 @@
 
 use std::io::BufRead as _;
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::docker::Server;
-use control_testing::worker::{Worker, certify, connect};
-use controlapi::server::root_certificate;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
 use serde_json::{Value, json};
+use stated::server::root_certificate;
+use stated_testing::docker::Server;
+use stated_testing::worker::{Worker, certify, connect};
 use store_objects::wire::node_spec::Availability;
 
 /// An operator's certificate was listed as a manager without a host name, which emptied Ansible's inventory.

@@ -3,10 +3,10 @@
 use std::fs::{self, File};
 use std::process::Command;
 
-use control_testing::docker::{Server, service};
-use control_testing::until;
-use control_testing::worker::start_all;
 use serde_json::json;
+use stated_testing::docker::{Server, service};
+use stated_testing::until;
+use stated_testing::worker::start_all;
 
 #[tokio::test]
 #[ignore = "needs docker-py: cargo xtask verify docker"]

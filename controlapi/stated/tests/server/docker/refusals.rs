@@ -1,13 +1,13 @@
 //! A request that is refused changes nothing, also if it concerns both nodes of a machine.
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::docker::{Api, Server, fake_engine, service};
-use control_testing::managers::{Host, Manager, are_complete, tokens};
-use control_testing::until;
-use control_testing::worker::{Worker, certify, connect};
-use controlapi::server::root_certificate;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
 use fastrand::Rng;
 use serde_json::{Value, json};
+use stated::server::root_certificate;
+use stated_testing::docker::{Api, Server, fake_engine, service};
+use stated_testing::managers::{Host, Manager, are_complete, tokens};
+use stated_testing::until;
+use stated_testing::worker::{Worker, certify, connect};
 use store_objects::pairing::manager_of;
 use store_objects::wire::node_spec::Availability;
 

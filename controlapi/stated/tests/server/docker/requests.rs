@@ -4,9 +4,9 @@ use std::io::{BufRead as _, Read as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use control_testing::docker::{Server, service};
-use control_testing::until;
 use serde_json::{Value, json};
+use stated_testing::docker::{Server, service};
+use stated_testing::until;
 
 #[test]
 fn bad_bodies_are_refused_and_change_nothing() {
@@ -324,7 +324,7 @@ async fn a_follower_forwards_writes_and_hides_secrets() {
         "127.0.0.1:0",
         "--join",
         leader.stated.remote(),
-        &control_testing::with_token(token.as_str().unwrap()),
+        &stated_testing::with_token(token.as_str().unwrap()),
     ]);
     let api = &follower.api;
     until("it is a manager", async || {

@@ -5,8 +5,8 @@ use std::net::Shutdown;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::{UnixListener, UnixStream};
 
-use control_testing::docker::{Server, head, service};
-use control_testing::{PATIENCE, command, socket_in};
+use stated_testing::docker::{Server, head, service};
+use stated_testing::{PATIENCE, command, socket_in};
 
 #[test]
 fn only_the_owner_can_connect_and_idle_clients_make_room() {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use control_testing::docker::{Api, Server, docker_version, recorded};
-use control_testing::{Need, skip, until};
 use serde_json::Value;
+use stated_testing::docker::{Api, Server, docker_version, recorded};
+use stated_testing::{Need, skip, until};
 
 const STACKS: [&str; 12] = [
     "agent", "database", "edge", "hardened", "jobs", "legacy", "logs", "metrics", "networks",

@@ -9,11 +9,11 @@ use std::net::TcpListener;
 use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::{fs, thread};
 
-use control_testing::docker::{Server, head, service};
-use control_testing::worker::{certify, connect};
-use control_testing::{PATIENCE, is_linux_or_skip, until_blocking};
-use controlapi::server::root_certificate;
 use serde_json::{Value, json};
+use stated::server::root_certificate;
+use stated_testing::docker::{Server, head, service};
+use stated_testing::worker::{certify, connect};
+use stated_testing::{PATIENCE, is_linux_or_skip, until_blocking};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{ListNodesRequest, Node};
 

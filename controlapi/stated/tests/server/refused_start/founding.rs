@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use control_testing::{Stated, command, socket_in, until};
 use proposer::StartError;
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, Storage};
+use stated_testing::{Stated, command, socket_in, until};
 use store_core::{Changes, Read as _, Store};
 use store_objects::wire::{Config, ListNodesRequest, ListServicesRequest, Secret, Service};
 use store_objects::{Id, Orchestration};
@@ -22,7 +22,7 @@ const LOG: &str = "log/00000000000000000001.wal";
 /// Creates a state directory of release 0.1.0 in `directory`.
 fn old_state(directory: &Path) -> PathBuf {
     let from = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let from = from.join("../store-objects/tests/fixtures/release-0.1.0");
+    let from = from.join("../../store-objects/tests/fixtures/release-0.1.0");
     let state = directory.join("state");
     fs::create_dir_all(state.join("log")).unwrap();
     for file in [STATE, LOG] {

@@ -7,12 +7,12 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::sync::Arc;
 
-use control_testing::until;
 use proposer::Loopback;
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Storage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use stated_testing::until;
 use store_core::{Changes, Meta, Object, Query, Read as _, Schema, Snapshot, Store, schema};
 
 use crate::released::{Member, copy_of, exported, fixtures, read_json, record};

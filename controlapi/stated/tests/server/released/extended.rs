@@ -2,12 +2,12 @@
 
 use std::fs::File;
 
-use control_core::Control;
-use control_testing::{create, until};
+use controlapi::Control;
 use http_body_util::BodyExt as _;
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::InProcess;
 use serde::{Deserialize, Serialize};
+use stated_testing::{create, until};
 use store_core::{Meta, Object, Read as _, Store, WriteTx, check_backup, schema};
 use store_inspect::Inspector;
 use store_objects::wire::Service;

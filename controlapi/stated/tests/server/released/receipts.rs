@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use control_testing::until;
 use proposer::Key;
 use proposer_raft::{InProcess, Storage};
 use serde::{Deserialize, Serialize};
+use stated_testing::until;
 use store_core::{Meta, Object, Read as _, Schema, WriteTx, schema};
 use store_service::{CommandError, Commands, ExecuteError, Receipt, TypedCommand};
 

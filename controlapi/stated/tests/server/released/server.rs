@@ -7,15 +7,15 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use control_rpc::statehouse::store_client::StoreClient;
-use control_rpc::statehouse::{RestoreRequest, SaveRequest};
-use control_rpc::unlock_key;
-use control_testing::{Stated, command, create, socket_in, until};
+use controlapi_rpc::statehouse::store_client::StoreClient;
+use controlapi_rpc::statehouse::{RestoreRequest, SaveRequest};
+use controlapi_rpc::unlock_key;
 use proposer::Loopback;
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Storage};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
+use stated_testing::{Stated, command, create, socket_in, until};
 use store_core::{Query, Read as _, Schema, Snapshot, Store};
 use store_objects::wire::{
     Cluster, Config, CreateServiceRequest, Network, Node, Secret, Service, Task, Volume,

@@ -5,13 +5,13 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::managers::{Host, Manager, start_three, tokens};
-use control_testing::worker::{Worker, certify, connect, start_all};
-use control_testing::{command, socket_in, until};
-use controlapi::server::root_certificate;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
 use serde_json::{from_value, json};
+use stated::server::root_certificate;
+use stated_testing::managers::{Host, Manager, start_three, tokens};
+use stated_testing::worker::{Worker, certify, connect, start_all};
+use stated_testing::{command, socket_in, until};
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State as NodeState;

@@ -4,17 +4,17 @@ use std::error::Error as _;
 use std::future::poll_fn;
 use std::iter::successors;
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_rpc::log_broker_client::LogBrokerClient;
-use control_rpc::watch_client::WatchClient;
-use control_testing::managers::{Host, Manager, tokens};
-use control_testing::worker::{Worker, certify, connect};
-use control_testing::{PATIENCE, create_config, until};
-use controlapi::server::root_certificate;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use controlapi_rpc::log_broker_client::LogBrokerClient;
+use controlapi_rpc::watch_client::WatchClient;
 use http_body::Frame;
 use http_body_util::{Full, StreamBody};
 use prost::Message as _;
+use stated::server::root_certificate;
+use stated_testing::managers::{Host, Manager, tokens};
+use stated_testing::worker::{Worker, certify, connect};
+use stated_testing::{PATIENCE, create_config, until};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{

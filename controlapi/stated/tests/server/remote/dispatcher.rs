@@ -4,12 +4,12 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::managers::{Host, Manager, tokens};
-use control_testing::worker::{Worker, certify, connect, update};
-use control_testing::{PATIENCE, until};
-use controlapi::server::{self, Limits, bind};
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use stated::server::{self, Limits, bind};
+use stated_testing::managers::{Host, Manager, tokens};
+use stated_testing::worker::{Worker, certify, connect, update};
+use stated_testing::{PATIENCE, until};
 use store_core::{Kind, Object, Read as _};
 use store_objects::internal::notes::Note;
 use store_objects::wire::assignment::Item;

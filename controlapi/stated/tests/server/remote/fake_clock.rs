@@ -7,8 +7,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use control_testing::managers::Manager;
-use control_testing::{Need, Stated, is_linux_or_skip, skip, until_blocking};
+use stated_testing::managers::Manager;
+use stated_testing::{Need, Stated, is_linux_or_skip, skip, until_blocking};
 use tempfile::TempDir;
 
 use super::harness::restart;

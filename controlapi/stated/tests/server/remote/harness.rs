@@ -2,12 +2,12 @@
 
 use std::process::Command;
 
-use control_testing::managers::Manager;
-use control_testing::worker::{Credentials, certify, connect};
-use control_testing::{Stated, command, create_config, until};
-use controlapi::bootstrap;
-use controlapi::server::{self, Limits, Listeners, Remote, bind};
 use proposer::Loopback;
+use stated::bootstrap;
+use stated::server::{self, Limits, Listeners, Remote, bind};
+use stated_testing::managers::Manager;
+use stated_testing::worker::{Credentials, certify, connect};
+use stated_testing::{Stated, command, create_config, until};
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{Cluster, JoinTokens, Node, RootCa};

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use control_testing::{Need, Stated, command, inside, skip, socket_in};
+use stated_testing::{Need, Stated, command, inside, skip, socket_in};
 
 /// Returns a command that runs its arguments in a new network with a default route for IPv6.
 fn machine() -> Command {

@@ -1,9 +1,9 @@
 //! Nodes join with a token, renew their certificates, and change to a new root.
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::node_ca_client::NodeCaClient;
-use control_testing::worker::{certify, connect};
-use control_testing::{PATIENCE, until};
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::node_ca_client::NodeCaClient;
+use stated_testing::worker::{certify, connect};
+use stated_testing::{PATIENCE, until};
 use store_objects::Id;
 use store_objects::wire::issuance_status::State;
 use store_objects::wire::node_spec::{Availability, Membership};
@@ -69,7 +69,7 @@ async fn a_node_joins_with_the_role_of_its_token() {
 async fn the_root_certificate_needs_no_certificate() {
     let server = Server::start();
     let channel = server.connect(None).await.unwrap();
-    let mut client = control_rpc::ca_client::CaClient::new(channel);
+    let mut client = controlapi_rpc::ca_client::CaClient::new(channel);
     let root = client
         .get_root_ca_certificate(GetRootCaCertificateRequest {})
         .await

@@ -1,8 +1,8 @@
 //! Logs of tasks: from the nodes through the server to a client.
 
-use control_rpc::log_broker_client::LogBrokerClient;
-use control_rpc::logs_client::LogsClient;
-use control_testing::PATIENCE;
+use controlapi_rpc::log_broker_client::LogBrokerClient;
+use controlapi_rpc::logs_client::LogsClient;
+use stated_testing::PATIENCE;
 use store_objects::Id;
 use store_objects::wire::{
     ListenSubscriptionsRequest, LogContext, LogMessage, LogSelector, LogSubscriptionOptions,

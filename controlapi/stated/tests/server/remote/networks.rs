@@ -1,11 +1,11 @@
 //! What engines and clients see of a node's networks, and the attachments that a node asks for.
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_rpc::resource_allocator_client::ResourceAllocatorClient;
-use control_rpc::watch_client::WatchClient;
-use control_testing::until;
-use control_testing::worker::Worker;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use controlapi_rpc::resource_allocator_client::ResourceAllocatorClient;
+use controlapi_rpc::watch_client::WatchClient;
+use stated_testing::until;
+use stated_testing::worker::Worker;
 use store_core::Read as _;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::object::Object;

@@ -1,12 +1,12 @@
 //! Every node can be removed, and the server enforces and lists the revocation of its certificate.
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::log_broker_client::LogBrokerClient;
-use control_testing::{Stated, until};
-use controlapi::bootstrap;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::log_broker_client::LogBrokerClient;
 use orchestrator::TRANSACTION_BYTES_MAX;
 use proposer_journal::{Journal, JournalOptions};
 use serde_json::{from_value, json};
+use stated::bootstrap;
+use stated_testing::{Stated, until};
 use store_core::{Query, Read as _, Store};
 use store_objects::wire::{
     Cluster, Extension, ListClustersRequest, ListTasksRequest, ListenSubscriptionsRequest, Node,

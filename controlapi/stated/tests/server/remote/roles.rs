@@ -2,12 +2,12 @@
 
 use std::time::{Duration, SystemTime};
 
-use control_rpc::control_client::ControlClient;
-use control_testing::PATIENCE;
-use control_testing::worker::Credentials;
+use controlapi_rpc::control_client::ControlClient;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
 use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
+use stated_testing::PATIENCE;
+use stated_testing::worker::Credentials;
 use store_objects::wire::{FILE_DESCRIPTOR_SET, ListNodesRequest, RemoveNodeRequest};
 use tokio::time::timeout;
 use tonic::codegen::http::uri::PathAndQuery;

@@ -1,7 +1,7 @@
 //! The workers of the example `workers`, with the control loops that give them tasks.
 
-use control_testing::until;
-use control_testing::worker::start_all;
+use stated_testing::until;
+use stated_testing::worker::start_all;
 use store_core::{Query, Read as _};
 use store_objects::IdSource;
 use store_objects::wire::service_spec::Mode;

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use control_rpc::control_client::ControlClient;
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_rpc::log_broker_client::LogBrokerClient;
-use control_rpc::logs_client::LogsClient;
-use control_testing::managers::{Manager, tokens};
-use control_testing::worker::{Credentials, Worker, certify, connect};
-use control_testing::{PATIENCE, create, create_config};
-use controlapi::server::root_certificate;
+use controlapi_rpc::control_client::ControlClient;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
+use controlapi_rpc::log_broker_client::LogBrokerClient;
+use controlapi_rpc::logs_client::LogsClient;
+use stated::server::root_certificate;
+use stated_testing::managers::{Manager, tokens};
+use stated_testing::worker::{Credentials, Worker, certify, connect};
+use stated_testing::{PATIENCE, create, create_config};
 use store_objects::IdSource;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{

@@ -3,16 +3,16 @@
 use std::future::poll_fn;
 use std::time::Duration;
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::managers::Manager;
-use control_testing::worker::{Credentials, Worker, connect};
-use control_testing::{PATIENCE, create_config};
+use controlapi_rpc::dispatcher_client::DispatcherClient;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::Request;
 use prost::Message as _;
+use stated_testing::managers::Manager;
+use stated_testing::worker::{Credentials, Worker, connect};
+use stated_testing::{PATIENCE, create_config};
 use store_objects::IdSource;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{AssignmentsRequest, PublishLogsMessage, SessionRequest};

@@ -3,12 +3,12 @@
 use std::cell::Cell;
 use std::time::SystemTime;
 
-use control_authority::{Issuer, rotated, signing_request};
-use control_core::Control;
-use control_core::plumbing::{new_key, remove_node};
-use controlapi_manager::bootstrap::bootstrap;
+use controlapi::Control;
+use controlapi::internal::{new_key, remove_node};
+use controlapi_authority::{Issuer, rotated, signing_request};
 use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
+use stated_manager::bootstrap::bootstrap;
 use store_core::Store;
 use store_objects::IdSource;
 use store_objects::wire::task_spec::Runtime;
@@ -363,7 +363,7 @@ fn a_dry_run_names_another_unlock_key() {
     let swarm = Swarm::new();
     let [off, one, other] = [None, Some(1), Some(2)].map(|byte| {
         let key = byte.map(|byte| EncryptionKey {
-            subsystem: control_core::plumbing::MANAGERS.to_owned(),
+            subsystem: controlapi::internal::MANAGERS.to_owned(),
             key: vec![byte; 32],
             lamport_time: 1,
             ..EncryptionKey::default()

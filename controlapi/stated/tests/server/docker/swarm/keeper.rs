@@ -3,8 +3,8 @@
 use std::net::{Shutdown, SocketAddrV4};
 use std::{fs, thread};
 
-use control_testing::{PATIENCE, is_linux_or_skip, until_blocking};
 use serde_json::{Value, json};
+use stated_testing::{PATIENCE, is_linux_or_skip, until_blocking};
 use store_objects::pairing::engine_problem;
 
 use super::machine::Machine;

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use control_testing::{is_linux_or_skip, run, socket_in, until_blocking};
 use serde_json::{Value, json};
+use stated_testing::{is_linux_or_skip, run, socket_in, until_blocking};
 
 use super::NO_BODY;
 use super::machine::Machine;

@@ -10,12 +10,12 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, mpsc};
 use std::thread;
 use std::time::Duration;
 
-use control_rpc::dispatcher_client::DispatcherClient;
-use control_testing::docker::{Api, head};
-use control_testing::worker::{Failure, Worker, certify, connect};
-use control_testing::{PATIENCE, Stated, command, socket_in};
-use controlapi::server::root_certificate;
+use controlapi_rpc::dispatcher_client::DispatcherClient;
 use serde_json::{Value, json};
+use stated::server::root_certificate;
+use stated_testing::docker::{Api, head};
+use stated_testing::worker::{Failure, Worker, certify, connect};
+use stated_testing::{PATIENCE, Stated, command, socket_in};
 use store_objects::wire::node_spec::Availability;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};

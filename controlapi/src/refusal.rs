@@ -263,9 +263,9 @@ pub enum Refusal {
         /// What happened to the connection.
         why: String,
     },
-    /// A saved state cannot be restored.
+    /// A backup cannot be restored.
     #[error("nothing was restored; {0}")]
-    SavedState(#[from] RestoreError),
+    Checkpoint(#[from] RestoreError),
     /// The digest of a version that this member does not have.
     #[error(
         "this member has no digest of version {version}; its state has version {reached}; ask for the digest again"

@@ -1,6 +1,6 @@
 //! When a log saves its state and compacts.
 
-/// How much log may follow the last saved state, before the state is saved again and the log is compacted.
+/// How much log may follow the last checkpoint, before the state is saved again and the log is compacted.
 ///
 /// ```
 /// use proposer::{CompactionLimit, JournalOptions};

@@ -14,24 +14,24 @@ use crate::{
 /// A proposer that keeps its store equal to another store, the *original*. This is SwarmKit's `ApplyStoreActions`.
 ///
 /// You carry the original's transactions to [`Follower::apply`], over any transport. The follower ignores a transaction that it already
-/// has, and refuses one that does not come next. Then give a saved state of the original to [`Follower::restore`], and continue from there.
+/// has, and refuses one that does not come next. Then give a checkpoint of the original to [`Follower::restore`], and continue from there.
 ///
 /// ```
 /// # use proposer::{Change, FollowError, Follower, Payload};
 /// fn receive<T: Payload>(follower: &Follower<T>, change: &Change<Vec<u8>>, saved: impl Fn() -> Vec<u8>) -> Result<(), FollowError> {
 ///     match follower.apply(change) {
-///         Err(error) if error.needs_saved_state() => follower.restore(&*saved()).map(drop),
+///         Err(error) if error.needs_checkpoint() => follower.restore(&*saved()).map(drop),
 ///         applied => applied.map(drop),
 ///     }
 /// }
 /// ```
 ///
 /// The follower's store can be read and watched. It refuses writes, does no work of a leader, and has no state until the first transaction
-/// or saved state arrives. The follower keeps no log, so watches resume only from the history in the store's memory.
+/// or checkpoint arrives. The follower keeps no log, so watches resume only from the history in the store's memory.
 pub struct Follower<T> {
     /// Never locked during a call of the replica, which may stop the follower.
     connection: Mutex<Connection<T>>,
-    /// The epochs that saved states have replaced. Locked during calls of the replica, so that they do not overlap.
+    /// The epochs that checkpoints have replaced. Locked during calls of the replica, so that they do not overlap.
     past_epochs: Mutex<Vec<Epoch>>,
 }
 
@@ -51,13 +51,13 @@ pub enum Received {
     Repeated,
 }
 
-/// Why a [`Follower`] refused a transaction or a saved state. The store is unchanged, and the follower accepts further calls.
+/// Why a [`Follower`] refused a transaction or a checkpoint. The store is unchanged, and the follower accepts further calls.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum FollowError {
     /// Transactions are missing before this one.
     #[error(
-        "version {received} does not follow version {current}; apply the transactions in between, or restore a saved state of the original"
+        "version {received} does not follow version {current}; apply the transactions in between, or restore a backup of the original"
     )]
     Gap {
         /// The version of the follower's store.
@@ -67,7 +67,7 @@ pub enum FollowError {
     },
     /// The transaction belongs to another history: the original was restored, or replaced. Its version cannot tell which.
     #[error(
-        "the transaction belongs to epoch {received}, but the follower has epoch {current}; restore a saved state of the original"
+        "the transaction belongs to epoch {received}, but the follower has epoch {current}; restore a backup of the original"
     )]
     OtherEpoch {
         /// The epoch of the follower's store.
@@ -76,12 +76,12 @@ pub enum FollowError {
         received: Epoch,
     },
     /// A table rejects the transaction, so the follower's state differs from the original's.
-    #[error("the follower differs from the original: {0}; restore a saved state of the original")]
+    #[error("the follower differs from the original: {0}; restore a backup of the original")]
     Diverged(String),
     /// The transaction is damaged, or has tables or formats that this program does not know.
     #[error("the transaction cannot be decoded: {0}")]
     Decode(DecodeError),
-    /// The store rejects the saved state.
+    /// The store rejects the checkpoint.
     #[error(transparent)]
     Restore(#[from] RestoreError),
     /// No store uses the follower.
@@ -92,7 +92,7 @@ pub enum FollowError {
 impl FollowError {
     /// Whether [`Follower::restore`] repairs this error.
     #[must_use]
-    pub const fn needs_saved_state(&self) -> bool {
+    pub const fn needs_checkpoint(&self) -> bool {
         matches!(
             self,
             Self::Gap { .. } | Self::OtherEpoch { .. } | Self::Diverged(_)
@@ -149,10 +149,10 @@ impl<T: Payload> Follower<T> {
         }
     }
 
-    /// Replaces the store's state with a saved state of the original, and returns its position. Watchers receive the difference.
+    /// Replaces the store's state with a checkpoint of the original, and returns its position. Watchers receive the difference.
     ///
     /// # Errors
-    /// If the saved state cannot be read. A store never goes back, so an [older](RestoreError::Older) state is refused, too. If the
+    /// If the checkpoint cannot be read. A store never goes back, so an [older](RestoreError::Older) state is refused, too. If the
     /// original has lost its data and begun again, open a new follower.
     pub fn restore(&self, mut saved: impl io::Read) -> Result<LogPosition, FollowError> {
         let mut past_epochs = lock(&self.past_epochs);
@@ -212,7 +212,7 @@ impl<T: Payload> Proposer<T> for Follower<T> {
         true
     }
 
-    /// Does not wait for a call under way, because the reader of a saved state may block.
+    /// Does not wait for a call under way, because the reader of a checkpoint may block.
     fn stop(&self) {
         let before = std::mem::replace(&mut *lock(&self.connection), Connection::Stopped);
         drop(before);

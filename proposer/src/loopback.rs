@@ -16,7 +16,7 @@ use crate::{
     Proposer, Rejected, Replica, StartError, Term, Version,
 };
 
-/// Number of committed transactions to keep: as many as SwarmKit logs between two saved states.
+/// Number of committed transactions to keep: as many as SwarmKit logs between two checkpoints.
 const HISTORY_ENTRIES_MAX: usize = 10_000;
 /// Their total size in bytes: forty transactions of SwarmKit's maximum size, or all 10 000 of the usual size.
 const HISTORY_BYTES_MAX: usize = 64 << 20;

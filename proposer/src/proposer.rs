@@ -37,7 +37,7 @@ pub const FLUSH_OVERDUE_AFTER: Duration = Duration::from_secs(5);
 ///
 /// `testing::duties` lists what the conformance suite checks.
 pub trait Proposer<T>: Send + Sync + 'static {
-    /// Connects the replica, restores its state (saved state, then the log), and starts to accept proposals. After it returns,
+    /// Connects the replica, restores its state (checkpoint, then the log), and starts to accept proposals. After it returns,
     /// the replica has everything that this proposer knows to be committed. A proposer that leads from the start calls
     /// [`Replica::lead`] before it returns.
     ///

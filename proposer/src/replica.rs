@@ -90,7 +90,7 @@ pub trait Replica<T>: Send + Sync {
     /// Returns about how many bytes [`save`](Replica::save) would write now. Other calls may run concurrently.
     ///
     /// A log on disk limits its files by this size, so that they shrink with the state. It first asks during its start, and then after
-    /// every group: only the first call may take long. With the default, `None`, it uses the size of the last saved state.
+    /// every group: only the first call may take long. With the default, `None`, it uses the size of the last checkpoint.
     fn state_bytes(&self) -> Option<u64> {
         None
     }
@@ -98,7 +98,7 @@ pub trait Replica<T>: Send + Sync {
     /// Replaces the whole state with a saved one, atomically. Watchers receive the difference, and learn that transactions were skipped.
     ///
     /// # Errors
-    /// If the saved state is damaged or has another schema. The replica's state is then unchanged.
+    /// If the checkpoint is damaged or has another schema. The replica's state is then unchanged.
     fn restore(&self, from: &mut dyn io::Read) -> Result<LogPosition, RestoreError>;
 
     /// Returns a transaction without changes that begins a new epoch after `last`, and whose version [leaps](Version::leap_above). Does not
@@ -110,10 +110,10 @@ pub trait Replica<T>: Send + Sync {
         None
     }
 
-    /// Reads a saved state of another history, from which a new cluster is to be bootstrapped. Does not change the replica.
+    /// Reads a checkpoint of another history, from which a new cluster is to be bootstrapped. Does not change the replica.
     ///
     /// # Errors
-    /// If the saved state is damaged or has another schema. The default always fails.
+    /// If the checkpoint is damaged or has another schema. The default always fails.
     fn read_backup(&self, from: &mut dyn io::Read) -> Result<FirstState, RestoreError> {
         let _ = from;
         let what = "its replica does not implement `Replica::read_backup`";
@@ -256,15 +256,15 @@ impl LogPosition {
     }
 }
 
-/// Why a saved state was rejected.
+/// Why a checkpoint was rejected.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RestoreError {
     /// It could not be read.
-    #[error("the saved state could not be read: {0}")]
+    #[error("the data could not be read: {0}")]
     Io(#[from] io::Error),
-    /// It is damaged, or not a saved state at all.
-    #[error("the saved state is damaged at byte {offset}: {what}")]
+    /// It is damaged, or not a checkpoint at all.
+    #[error("the data is damaged at byte {offset}: {what}")]
     Damaged {
         /// Where the damage is, in bytes from the beginning.
         offset: u64,
@@ -275,10 +275,10 @@ pub enum RestoreError {
     #[error(transparent)]
     Format(#[from] NewerFormat),
     /// It is intact, but contains an object that this program cannot read.
-    #[error("this program cannot read the saved state: {0}; nothing is damaged")]
+    #[error("this program cannot read the data: {0}; nothing is damaged")]
     Incompatible(String),
     /// Its version is older than the committed one, and its content differs.
-    #[error("the saved state is of version {saved}, version {committed} is committed already")]
+    #[error("the checkpoint is of version {saved}, version {committed} is committed already")]
     Older {
         /// Its version.
         saved: Version,
@@ -286,7 +286,7 @@ pub enum RestoreError {
         committed: Version,
     },
     /// It contains an object that violates a rule of its table.
-    #[error("the saved state holds an object that its table refuses: {0}")]
+    #[error("the data holds an object that its table refuses: {0}")]
     Object(String),
     /// It is another kind of file, such as a compressed one.
     #[error("this is not a backup: {0}")]

@@ -53,7 +53,7 @@ pub enum StartError {
         /// The release that can read it.
         source: NewerFormat,
     },
-    /// The replica rejected the saved state, and there is no other.
+    /// The replica rejected the checkpoint, and there is no other.
     #[error("{path}: {source}")]
     Restore {
         /// The file.

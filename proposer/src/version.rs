@@ -54,7 +54,7 @@ number! {
 number! {
     /// The ID of a history. Versions of different epochs are not comparable.
 ///
-/// A new cluster and a restore of a saved state each begin a new epoch.
+/// A new cluster and a restore of a checkpoint each begin a new epoch.
     Epoch
 }
 
@@ -76,7 +76,7 @@ const LEAP_MIN: u64 = 1 << 30;
 const LEAP_UNIT: u64 = 1 << 16;
 /// Every leap ends above this, which counting would not reach in nine years at a million transactions a second.
 const LEAPT: u64 = 1 << 48;
-/// No leap begins above this. A saved state holds versions up to twice as large.
+/// No leap begins above this. A checkpoint holds versions up to twice as large.
 const LEAP_FROM_MAX: u64 = 1 << 62;
 
 impl Version {

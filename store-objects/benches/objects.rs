@@ -1,4 +1,4 @@
-//! Measures SwarmKit's operations on nodes, services and tasks, its store actions, and its saved state, in a store on `Loopback`.
+//! Measures SwarmKit's operations on nodes, services and tasks, its store actions, and its checkpoint, in a store on `Loopback`.
 //!
 //! The store has 1 000 nodes, 100 services and 5 000 tasks. `cargo xtask bench store-objects`
 
@@ -134,8 +134,8 @@ fn store_actions(criterion: &mut Criterion, store: &Store<Orchestration>) {
     });
 }
 
-fn saved_state(criterion: &mut Criterion, store: &Store<Orchestration>) {
-    let mut group = criterion.benchmark_group("saved_state");
+fn checkpoint(criterion: &mut Criterion, store: &Store<Orchestration>) {
+    let mut group = criterion.benchmark_group("checkpoint");
     group.throughput(Throughput::Elements((NODES + SERVICES + TASKS).into()));
     group.bench_function("save", |bencher| {
         bencher.iter(|| store.save(io::sink()).expect("a sink takes everything"));
@@ -180,7 +180,7 @@ fn cluster(criterion: &mut Criterion) {
         &task::BY_SERVICE.eq(Id::new(&id(7))),
     );
     store_actions(criterion, &store);
-    saved_state(criterion, &store);
+    checkpoint(criterion, &store);
 }
 
 /// Changes the state of a task, as a worker's report does. The state has an index.

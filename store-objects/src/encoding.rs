@@ -1,10 +1,10 @@
-//! SwarmKit's encoding of changes in the log, and of objects in the saved state.
+//! SwarmKit's encoding of changes in the log, and of objects in the checkpoint.
 //!
 //! A transaction is an `InternalRaftRequest` with one `StoreAction` per change. Each action contains the whole object, even
 //! for a deletion, but never the old object of an update. The request's `id` is always 0, because the log identifies
 //! proposals elsewhere.
 //!
-//! The saved state is a `StoreSnapshot`. Each record is an entry of one of its lists. Protobuf allows fields in any order, so
+//! The checkpoint is a `StoreSnapshot`. Each record is an entry of one of its lists. Protobuf allows fields in any order, so
 //! the records in sequence form the message.
 //!
 //! This module encodes and decodes only the messages around an object by hand, so that objects need not be copied, and each
@@ -97,7 +97,7 @@ fn change_of(mut action: &[u8]) -> Result<Event<Orchestration>, DecodeError> {
     }
 }
 
-/// Appends an object as a record of the saved state.
+/// Appends an object as a record of the checkpoint.
 pub(crate) fn write_record(object: &StoreObject, out: &mut Vec<u8>) {
     put_object(object.record_field(), object, object.message_len(), out);
 }
@@ -110,11 +110,11 @@ pub(crate) fn read_record(body: &mut &[u8]) -> Result<StoreObject, DecodeError> 
     match take_field(body)? {
         (field, Field::Message(message)) => {
             StoreObject::of_record(field, message).ok_or_else(|| {
-                format!("field {field} of the saved state is not a known kind of object")
+                format!("field {field} of the checkpoint is not a known kind of object")
             })?
         }
         (field, Field::Number(_)) => {
-            Err(format!("field {field} of the saved state is not a list of objects").into())
+            Err(format!("field {field} of the checkpoint is not a list of objects").into())
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::wire::{self, Annotations, IndexEntry, Object, object};
 /// Each row contains the message, the name of the kind, and in braces what this crate needs to know:
 /// - `annotations`: whether they are in the object's `spec`, or directly in the object (`own`)
 /// - `action`: the object's field number in `StoreAction`, the form of a change in the log
-/// - `record`: the object's field number in `StoreSnapshot`, the form of an object in a saved state
+/// - `record`: the object's field number in `StoreSnapshot`, the form of an object in a checkpoint
 /// - `with rules`, if the kind implements `store_core::Rules`
 ///
 /// ```

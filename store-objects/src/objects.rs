@@ -74,7 +74,7 @@ use store_core::{DecodeError, Event, Object, Schema, Watch, schema};
 use crate::wire::*;
 use crate::{Annotated, Id, encoding, for_kinds};
 
-/// The orchestration schema: ten kinds, with SwarmKit's encoding in the log and the saved state.
+/// The orchestration schema: ten kinds, with SwarmKit's encoding in the log and the checkpoint.
 ///
 /// To add tables of your own, [extend it](schema!#extending-a-schema): `schema! { struct Mine: Orchestration { Quota } }`.
 #[derive(Debug)]
@@ -133,7 +133,7 @@ macro_rules! tables {
                 }
             }
 
-            /// Decodes the object of a record in the saved state. `None` if no kind has this field.
+            /// Decodes the object of a record in the checkpoint. `None` if no kind has this field.
             pub(crate) fn of_record(field: u32, message: &[u8]) -> Option<Result<Self, DecodeError>> {
                 match field {
                     $($record => Some($kind::decode(message).map(|object| Self::$kind(Arc::new(object)))),)+

@@ -1,4 +1,4 @@
-//! The whole path of a change, in one process: API, transaction, proposer, watch queue, orchestrator, follower and saved state.
+//! The whole path of a change, in one process: API, transaction, proposer, watch queue, orchestrator, follower and backup.
 
 #[cfg(test)]
 mod tests;

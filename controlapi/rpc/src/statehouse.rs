@@ -31,7 +31,7 @@ pub const WARNINGS_HEADER: &str = "statehouse-warnings-bin";
 /// then has it with `IN_SUBNET/IN_RANGE` for each of the network's `ipam.configs`, separated by commas.
 pub const ADDRESSES_HEADER: &str = "statehouse-addresses";
 
-/// Shows the number of bytes, because a saved state contains secrets.
+/// Shows the number of bytes, because a backup contains secrets.
 impl fmt::Debug for SaveResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SaveResponse")
@@ -43,7 +43,7 @@ impl fmt::Debug for SaveResponse {
     }
 }
 
-/// Shows the number of bytes, because a saved state contains secrets.
+/// Shows the number of bytes, because a backup contains secrets.
 impl fmt::Debug for RestoreRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RestoreRequest")

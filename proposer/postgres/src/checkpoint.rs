@@ -1,4 +1,4 @@
-//! A checkpoint is a saved state in parts. Each statement moves a few parts, so none runs long or holds up vacuum.
+//! A checkpoint is stored in parts. Each statement moves a few parts, so none runs long or holds up vacuum.
 //!
 //! Saving one first removes what the current checkpoint has replaced. Until then, that stays for the instances that are still reading it.
 
@@ -21,7 +21,7 @@ const PARTS_AT_ONCE: usize = 4;
 /// The rows of the log that one statement removes.
 const ROWS_AT_ONCE: u16 = 256;
 
-/// A saved state, by its table and its ID.
+/// A checkpoint, by its table and its ID.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Saved {
     Checkpoint(i64),

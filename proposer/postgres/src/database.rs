@@ -57,7 +57,7 @@ impl Database {
         self.target.has_password_in_url()
     }
 
-    /// Encrypts the log, the saved states, the forwarded commands and the store's backups. Tables are encrypted from their creation, or
+    /// Encrypts the log, the checkpoints, the forwarded commands and the store's backups. Tables are encrypted from their creation, or
     /// never.
     pub fn key(mut self, key: Key) -> Self {
         self.key = Some(key);

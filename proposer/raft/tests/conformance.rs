@@ -101,9 +101,9 @@ fn a_lone_member_keeps_its_state_when_the_log_is_compacted() {
     assert!(dir.path().join("states/state").exists());
 }
 
-/// Regression: the very first transaction, and the first after a start from a saved state, could have any size.
+/// Regression: the very first transaction, and the first after a start from a checkpoint, could have any size.
 #[test]
-fn a_saved_state_changes_no_limits() {
+fn a_checkpoint_changes_no_limits() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = RaftOptions::default();
     (options.compact_after_bytes, options.entries_kept) = (CompactionLimit::Fixed(1), 0);

@@ -1,4 +1,4 @@
-//! Backups: a saved state, either plain or sealed with a user's key. Both forms are streams, so they need no file.
+//! Backups: a checkpoint, either plain or sealed with a user's key. Both forms are streams, so they need no file.
 //!
 //! A sealed backup is a preamble with its checksum, and then parts, of which only the last is empty. Each part has a header with its
 //! length and checksums. So a reader can tell a wrong key, damage and a missing end apart: see `docs/formats.md`.

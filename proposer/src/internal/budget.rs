@@ -13,11 +13,11 @@ const ADAPTIVE_BYTES: u64 = 64_000_000;
 const ADAPTIVE_ENTRIES: u64 = 100_000;
 /// A grown limit allows one entry for this many bytes. Smaller entries would take too long to replay for their size.
 const BYTES_PER_ENTRY: u64 = 256;
-/// Maximum size of the log between two saved states, as a multiple of the size of the state.
+/// Maximum size of the log between two checkpoints, as a multiple of the size of the state.
 const LOG_PER_STATE: u64 = 4;
 /// The log may always grow to this size in bytes. A fast writer fills it in a third of a second.
 const LOG_BYTES_MIN: u64 = 16 << 20;
-/// Bytes of log before the saved state that may always stay, for each entry that the options ask to keep. Most entries are smaller.
+/// Bytes of log before the checkpoint that may always stay, for each entry that the options ask to keep. Most entries are smaller.
 const BYTES_PER_KEPT_ENTRY: u64 = 8 << 10;
 /// The least room for that part of the log. A file is never smaller than half of it, because of the zeros after its last record.
 const KEPT_BYTES_MIN: u64 = 128 << 10;
@@ -33,7 +33,7 @@ pub struct DiskBudget {
     entries_kept: u64,
     /// The size that a state saved now would have.
     state_bytes: u64,
-    /// The size of the newest saved state.
+    /// The size of the newest checkpoint.
     saved_bytes: u64,
     /// The greatest `state_bytes` since the last save began. Without it, a replica that underestimates its size would be saved forever.
     peak_bytes: u64,
@@ -59,7 +59,7 @@ impl DiskBudget {
         }
     }
 
-    /// Records the [size of the replica's state](crate::Replica::state_bytes), and that of the newest saved state.
+    /// Records the [size of the replica's state](crate::Replica::state_bytes), and that of the newest checkpoint.
     pub fn observe(&mut self, state_bytes: Option<u64>, saved_bytes: u64) {
         self.state_bytes = state_bytes.unwrap_or(saved_bytes);
         self.saved_bytes = saved_bytes;
@@ -77,7 +77,7 @@ impl DiskBudget {
         self.base_bytes = self.state_bytes;
     }
 
-    /// Whether to save the state again, given the log after the saved state, and the option `compact_after_entries` of a journal.
+    /// Whether to save the state again, given the log after the checkpoint, and the option `compact_after_entries` of a journal.
     #[must_use]
     pub fn is_save_due(&self, entries: u64, bytes: u64, entries_limit: CompactionLimit) -> bool {
         entries >= self.unsaved_entries_max(entries_limit)
@@ -91,7 +91,7 @@ impl DiskBudget {
         last.map_or(RETRY_PAUSE_MIN, |last| RETRY_PAUSE_MAX.min(last * 2))
     }
 
-    /// Whether the log after the saved state has grown enough to save the state again.
+    /// Whether the log after the checkpoint has grown enough to save the state again.
     #[must_use]
     pub fn is_log_long(&self, unsaved_bytes: u64) -> bool {
         unsaved_bytes >= self.unsaved_bytes_max()
@@ -137,7 +137,7 @@ impl DiskBudget {
         if self.state_bytes / 2 >= self.base_bytes.max(self.saved_bytes) {
             return 0;
         }
-        // The disk counts as nearly full with less than twice the log free. That must not happen while it holds the next saved state.
+        // The disk counts as nearly full with less than twice the log free. That must not happen while it holds the next checkpoint.
         let room = self.free_bytes.saturating_sub(self.state_bytes) / 4;
         // Less would write more for each transaction, and more would make a start longer.
         room.min(self.state_bytes / 8 * 7)

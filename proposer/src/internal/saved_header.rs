@@ -1,4 +1,4 @@
-//! The header of a saved state: a [`Stamp`], the position, and a checksum. With it, a client can compare backups without a store.
+//! The header of a checkpoint: a [`Stamp`], the position, and a checksum. With it, a client can compare backups without a store.
 //!
 //! Release 0.1.0 wrote format 1. Its header has only the magic bytes and the format in place of the stamp.
 
@@ -33,7 +33,7 @@ pub fn write(position: LogPosition, out: &mut dyn Write) -> io::Result<()> {
     out.write_all(&header)
 }
 
-/// Returns the position in a header. `fill` reads the next bytes of the saved state.
+/// Returns the position in a header. `fill` reads the next bytes of the checkpoint.
 ///
 /// # Errors
 /// If `fill` fails, or the header is damaged or too new.
@@ -44,7 +44,7 @@ pub fn read(
     let (begin, rest) = header.split_at_mut(SIZE_1);
     fill(begin)?;
     if begin[..8] != MAGIC {
-        return Err(damaged("it does not begin like a saved state"));
+        return Err(damaged("it does not begin like a checkpoint or a backup"));
     }
     let wrong = || damaged("the checksum of the header is wrong");
     let (header, numbers) = if begin[8..12] == 1_u32.to_le_bytes() {

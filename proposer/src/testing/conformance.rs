@@ -11,7 +11,7 @@ use crate::{
     ProposalId, Proposer, Replica, StartError, Term, Version,
 };
 
-/// Number of proposals per check: enough for several groups, files and saved states in a log with small limits.
+/// Number of proposals per check: enough for several groups, files and checkpoints in a log with small limits.
 const COUNT: u64 = 200;
 
 /// The largest payload that a check submits, in bytes: more than the logs on disk take by default.

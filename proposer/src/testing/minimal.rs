@@ -50,7 +50,7 @@ impl<T: Payload> Minimal<T> {
     fn feed(&self, follower: &Follower<T>, change: &Change<Vec<u8>>) {
         let replica = lock(&self.replica).clone();
         let result = match (follower.apply(change), replica) {
-            (Err(error), Some(replica)) if error.needs_saved_state() => {
+            (Err(error), Some(replica)) if error.needs_checkpoint() => {
                 let mut saved = Vec::new();
                 replica.save(&mut saved).expect("a vector takes all bytes");
                 follower.restore(&*saved).map(drop)

@@ -105,7 +105,7 @@ impl Header {
     }
 
     pub(crate) fn position(&self) -> Result<LogPosition> {
-        // A saved state has no larger numbers.
+        // A checkpoint has no larger numbers.
         let number = |text: &str| {
             text.parse()
                 .ok()

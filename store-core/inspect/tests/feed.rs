@@ -441,7 +441,7 @@ impl World {
         }
     }
 
-    /// Brings a member up to date, from the log or with a saved state, and answers its reads.
+    /// Brings a member up to date, from the log or with a checkpoint, and answers its reads.
     fn sync(&mut self, member: usize) {
         let (log, store) = &self.members[member];
         let missing = self

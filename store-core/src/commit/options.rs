@@ -9,7 +9,7 @@ use proposer::{Epoch, LogPosition, Term, Version};
 
 use crate::commit::timer::{Operation, Timer};
 
-/// The greatest epoch taken from the clock. Leaves room for restores to count on, up to the 2^63 that a saved state may have.
+/// The greatest epoch taken from the clock. Leaves room for restores to count on, up to the 2^63 that a checkpoint may have.
 const EPOCH_BY_CLOCK_MAX: u64 = EPOCH_END - (1 << 32);
 const EPOCH_END: u64 = 1 << 63;
 /// The number of epochs among which a new one is chosen: a trillion, or 18 minutes of the clock.

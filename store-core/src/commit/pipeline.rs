@@ -48,7 +48,7 @@ pub(crate) struct Pipeline<S: Schema> {
     has_led_last: bool,
     /// The committed version when the leadership began, or after the last leap within it.
     led_from: Version,
-    /// Whether this replica has led, or has received a transaction or a saved state.
+    /// Whether this replica has led, or has received a transaction or a checkpoint.
     has_state: bool,
     /// The lowest limit that the log has named in a refusal during this leadership.
     refused_above: Option<usize>,

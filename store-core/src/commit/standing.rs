@@ -18,7 +18,7 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    /// Whether the replica has led, or has received a transaction or a saved state.
+    /// Whether the replica has led, or has received a transaction or a checkpoint.
     #[inline]
     pub(crate) fn has_state(&self) -> bool {
         self.has_state.load(Ordering::Acquire)

@@ -474,7 +474,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     /// Replaces the state with a saved one, including the versions and timestamps of its objects. Checks no rules.
     ///
     /// # Errors
-    /// If an index that was added to the store at run time cannot be added to the saved state, or an object cannot be deleted.
+    /// If an index that was added to the store at run time cannot be added to the checkpoint, or an object cannot be deleted.
     pub(crate) fn replace_all(&mut self, saved: &Tables<S>) -> Result<(), String> {
         let before = self.tables.clone();
         let mut saved = saved.clone();

@@ -49,7 +49,7 @@
 //! that lives until the step is done. `memory/versions.rs` explains what a dropped version frees, and why a snapshot keeps alive only what
 //! it sees.
 //!
-//! **Bulk loading.** Restoring a saved state, or adding an index to a table in use, sorts the keys and writes every page once, from the
+//! **Bulk loading.** Restoring a checkpoint, or adding an index to a table in use, sorts the keys and writes every page once, from the
 //! leaves up.
 //!
 //! | choice | reason |

@@ -66,7 +66,7 @@ pub fn build<S: Schema>(
     Ok(Snapshot::new(Arc::new(Root { position, tables })))
 }
 
-/// Writes a saved state.
+/// Writes a checkpoint.
 ///
 /// # Errors
 /// If `out` fails, or an object could not be read back.
@@ -80,7 +80,7 @@ pub fn log_key<S: Schema>(store: &crate::Store<S>) -> Option<proposer::Key> {
     proposer::Proposer::key(store.proposer())
 }
 
-/// Verifies the checksums of a saved state.
+/// Verifies the checksums of a checkpoint.
 ///
 /// # Errors
 /// If it is damaged.

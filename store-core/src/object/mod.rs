@@ -57,7 +57,7 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
     /// The type of the primary key. Two keys are equal if and only if their encodings are. Errors show a key by `Debug`.
     type Key: Key + PartialEq + fmt::Debug + ?Sized;
 
-    /// The table's name, at most 255 bytes, unique within a schema. Never change it, because logs and saved states contain it.
+    /// The table's name, at most 255 bytes, unique within a schema. Never change it, because logs and checkpoints contain it.
     const TABLE: &'static str;
 
     /// The version of the encoding, stored with every object.
@@ -141,7 +141,7 @@ pub trait Object: fmt::Debug + Send + Sync + Sized + 'static {
         Ok(())
     }
 
-    /// Appends the encoded object, for the log and saved states. The encoding must include [`Object::meta`]; [`Meta::encode`] is
+    /// Appends the encoded object, for the log and checkpoints. The encoding must include [`Object::meta`]; [`Meta::encode`] is
     /// one way.
     fn encode(&self, out: &mut Vec<u8>);
 

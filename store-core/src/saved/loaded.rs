@@ -1,4 +1,4 @@
-//! Collects the objects of a saved state while it is read. Of an object that is there in two formats, it takes the newest that it can read.
+//! Collects the objects of a checkpoint while it is read. Of an object that is there in two formats, it takes the newest that it can read.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

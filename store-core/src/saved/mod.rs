@@ -1,6 +1,6 @@
-//! Saved states: a whole snapshot, encoded as bytes.
+//! Checkpoints: a whole snapshot, encoded as bytes.
 //!
-//! A saved state consists of a [header](saved_header), frames of about a megabyte, each with its length
+//! A checkpoint consists of a [header](saved_header), frames of about a megabyte, each with its length
 //! and checksum, and an empty frame followed by the number of objects. The frames contain the records of the schema, one after
 //! the other. With the orchestration schema, they form one `StoreSnapshot` message.
 //!
@@ -101,7 +101,7 @@ pub(crate) fn save<S: Schema>(
 
 /// Returns the originals of each table in which all objects have one.
 ///
-/// Leaves out records that this program would not read any more, or that are not in the encoding of its saved states.
+/// Leaves out records that this program would not read any more, or that are not in the encoding of its checkpoints.
 fn originals_to_save<S: Schema>(tables: &Tables<S>) -> Originals {
     let mut originals = tables.originals.clone();
     originals.retain(&|ordinal, len, first| {
@@ -195,7 +195,7 @@ fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
 /// Builds the tables from the objects of each kind.
 type Fill<S> = fn(&[Vec<<S as Schema>::Any>], Version) -> Result<Tables<S>, String>;
 
-/// Reads a saved state.
+/// Reads a checkpoint.
 ///
 /// # Errors
 /// If it is damaged, or this program cannot read it.
@@ -229,7 +229,7 @@ pub(crate) fn load<S: Schema>(
     Ok((position, tables))
 }
 
-/// Verifies the checksums of a saved state, and decodes nothing.
+/// Verifies the checksums of a checkpoint, and decodes nothing.
 ///
 /// # Errors
 /// If it is damaged.
@@ -333,7 +333,7 @@ fn read_header(from: &mut CountingReader<'_>) -> Result<LogPosition, RestoreErro
     saved_header::read(|bytes| from.fill(bytes))
 }
 
-/// Returns the error for a saved state above whose version no other can leap.
+/// Returns the error for a checkpoint above whose version no other can leap.
 pub(crate) fn too_large(version: Version) -> RestoreError {
     RestoreError::Incompatible(format!(
         "its version, {version}, is too large to continue from"

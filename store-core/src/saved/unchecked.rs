@@ -1,7 +1,7 @@
 //! Which states may have an object that this program cannot read back from its own encoding. Only a save of such a state decodes it again.
 //!
 //! A transaction checks what it writes, and decoding the log checks that a change has the encoding that this program would give it. Other
-//! objects are *unchecked*: those of a saved state, and those that another release has written to the log. They count as checked once a
+//! objects are *unchecked*: those of a checkpoint, and those that another release has written to the log. They count as checked once a
 //! save has read all objects back.
 
 use std::cell::Cell;
@@ -57,7 +57,7 @@ impl Unchecked {
 impl Records {
     /// Appends the record of an object.
     ///
-    /// The first object of each table is always read back. It shows whether saved states have the records of the log. If the schema has two
+    /// The first object of each table is always read back. It shows whether checkpoints have the records of the log. If the schema has two
     /// encodings, only that of the log was checked.
     ///
     /// # Errors

@@ -161,7 +161,7 @@ pub(crate) fn unknown_table_of_change<S: Schema>(bytes: &[u8]) -> Option<DecodeE
     Entry::peek::<S>(bytes)?.0.record.kind::<S>().err()
 }
 
-/// Like [`unknown_table_of_change`], for a record of a saved state.
+/// Like [`unknown_table_of_change`], for a record of a checkpoint.
 pub(crate) fn unknown_table_of_record<S: Schema>(bytes: &[u8]) -> Option<DecodeError> {
     Record::peek_named::<S>(bytes)?.0.kind::<S>().err()
 }
@@ -174,7 +174,7 @@ pub(crate) struct Record<'a> {
     pub(crate) table: &'a str,
     pub(crate) format: u32,
     pub(crate) body: &'a [u8],
-    /// Whether the saved state has the same object again, in a later format.
+    /// Whether the checkpoint has the same object again, in a later format.
     pub(crate) is_repeated: bool,
 }
 
@@ -288,7 +288,7 @@ impl<'a> Record<'a> {
         })
     }
 
-    /// Returns the record of an original for a saved state, which also has the converted object.
+    /// Returns the record of an original for a checkpoint, which also has the converted object.
     pub(crate) fn of_original(table: &'a str, original: &'a Original) -> Self {
         Self {
             table,

@@ -35,7 +35,7 @@
 /// | `old::Job as OldJob` | Gives the table another name within the schema. This is needed if two paths end with the same name. |
 /// | `#[cfg(…)] Desktop` | The schema has this table only if the condition holds. |
 ///
-/// You can add tables anywhere and reorder them, because logs and saved states identify a table by its
+/// You can add tables anywhere and reorder them, because logs and checkpoints identify a table by its
 /// [`Object::TABLE`](crate::Object::TABLE). A store cannot open a log with objects of a table that is not listed.
 ///
 /// The macro declares the unit struct, and implements [`Schema`] for it and [`Kind`](crate::Kind) for each table. Items that follow the

@@ -3,7 +3,7 @@
 //! A base may have any encoding, so only the base knows where its changes end. A transaction therefore has the changes of the
 //! extension's tables first, each with its place, and all changes of the base after them.
 //!
-//! Invariant: without objects of the extension's tables, transactions and saved states have exactly the bytes of the base.
+//! Invariant: without objects of the extension's tables, transactions and checkpoints have exactly the bytes of the base.
 
 use proposer::DecodeError;
 

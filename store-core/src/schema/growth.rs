@@ -15,7 +15,7 @@ pub(crate) struct Growth {
 }
 
 impl Growth {
-    /// Returns the size of an object in the log, which is within a few bytes of its size in a saved state.
+    /// Returns the size of an object in the log, which is within a few bytes of its size in a checkpoint.
     pub(crate) fn of<S: Schema>(object: S::Any) -> Self {
         let is_outside = kind_of::<S>(&object).is_outside_quota;
         let all = (S::encoded_change_len(&Event::Created(object)) as u64).cast_signed();

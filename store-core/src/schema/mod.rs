@@ -35,18 +35,18 @@ use crate::schema::links::Links;
 /// The object kinds of a store.
 ///
 /// The [`schema!`](crate::schema!) macro implements this trait for a list of kinds. The methods define the encoding of changes in the
-/// log, and of objects in saved states. Their default implementations work for every schema.
+/// log, and of objects in checkpoints. Their default implementations work for every schema.
 pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
     /// An object of any kind.
     type Any: AnyObject<Self>;
 
-    /// The names of the tables, in the order in which release 0.1.0 numbered them. Only needed to read a log or saved state of
+    /// The names of the tables, in the order in which release 0.1.0 numbered them. Only needed to read a log or checkpoint of
     /// that release, which stored numbers instead of names.
     const NUMBERED_TABLES: &'static [&'static str] = &[];
 
-    /// The names of tables that this program no longer has. Their objects in the log and in saved states are dropped.
+    /// The names of tables that this program no longer has. Their objects in the log and in checkpoints are dropped.
     ///
-    /// Remove a name after the log has been compacted and older saved states are gone.
+    /// Remove a name after the log has been compacted and older checkpoints are gone.
     const RETIRED_TABLES: &'static [&'static str] = &[];
 
     /// Keeps [digests](crate::Digest) comparable with those of store-core 0.2.4 and earlier. List the names of the tables in the order that
@@ -55,7 +55,7 @@ pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
     /// Digests identify these tables by their places in this list, and depend on the order of their fields.
     const DIGEST_ORDER: &'static [&'static str] = &[];
 
-    /// Returns the kinds, in the order in which saved states contain their tables.
+    /// Returns the kinds, in the order in which checkpoints contain their tables.
     #[must_use]
     fn kinds() -> &'static [KindDef<Self>] {
         Self::Any::kinds()
@@ -80,12 +80,12 @@ pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
         codec::decode_changes(bytes)
     }
 
-    /// Appends the record of an object to the body of a saved state.
+    /// Appends the record of an object to the body of a checkpoint.
     fn write_record(object: &Self::Any, out: &mut Vec<u8>) {
         codec::write_record::<Self>(object, out);
     }
 
-    /// Reads the next record from the body of a saved state, and advances `body`. Returns `None` if the object belongs to a table
+    /// Reads the next record from the body of a checkpoint, and advances `body`. Returns `None` if the object belongs to a table
     /// in [`RETIRED_TABLES`](Schema::RETIRED_TABLES).
     ///
     /// # Errors

@@ -1,8 +1,8 @@
 //! The records from which objects of an earlier format were converted. They let a replica go back to the previous release.
 //!
-//! A saved state replaces the log. If it had only the converted objects, the previous release could not read it, although the new one
+//! A checkpoint replaces the log. If it had only the converted objects, the previous release could not read it, although the new one
 //! has written nothing. Nor can the store convert objects back. So it keeps their records until the table is first written in the new
-//! format, and saved states contain both forms until then.
+//! format, and checkpoints contain both forms until then.
 //!
 //! Invariant: an original belongs to the current version of an object. Every change replaces it, removes it, or drops those of the table.
 

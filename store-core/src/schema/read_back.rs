@@ -1,6 +1,6 @@
-//! Decodes what the store is about to write, so that nothing reaches the log or a saved state that could not be read there.
+//! Decodes what the store is about to write, so that nothing reaches the log or a checkpoint that could not be read there.
 //!
-//! The log, saved states and transfers each encode an object anew. So all replicas have the same object only if decoding its encoding
+//! The log, checkpoints and transfers each encode an object anew. So all replicas have the same object only if decoding its encoding
 //! changes nothing. The store therefore keeps a decoded object whose encoding is the one that it was decoded from. The
 //! check cannot run in the background, because a transaction reads its own writes.
 //!
@@ -131,10 +131,10 @@ pub(crate) fn is_decodable<S: Schema>(change: &Event<S>) -> bool {
     decoded.is_ok()
 }
 
-/// Appends the record of an object to a saved state.
+/// Appends the record of an object to a checkpoint.
 ///
 /// # Errors
-/// If the record could not be read. The saved state would replace the log, and the store would no longer open.
+/// If the record could not be read. The checkpoint would replace the log, and the store would no longer open.
 pub(crate) fn write_record<S: Schema>(object: &S::Any, out: &mut Vec<u8>) -> Result<(), RuleError> {
     if kind_of::<S>(object).is_exact {
         S::write_record(object, out);

@@ -74,7 +74,7 @@ impl<S: Schema> Store<S> {
     ///
     /// A receiver that falls behind gets the changes from the history. It gets a new snapshot whenever the store cannot return exactly the
     /// matching changes: the history no longer has them, it lacks an old object that decides whether a change matches, or this replica has
-    /// received the leader's saved state instead of the transactions. In a store [that limits the watch](Store::set_unread_bytes_max), a
+    /// received the leader's checkpoint instead of the transactions. In a store [that limits the watch](Store::set_unread_bytes_max), a
     /// receiver that has fallen behind uses only the history in memory. If that history is shorter than the writes during the handling of
     /// one snapshot, the receiver gets only snapshots. The first of them logs a warning.
     pub fn follow(&self, watch: Watch<S>) -> Follow<S> {

@@ -14,7 +14,7 @@ use crate::wait::sync::lock;
 impl<S: Schema> Store<S> {
     /// Adds an index to a table in use, and fills it.
     ///
-    /// The index exists only in this store, not in the log, in saved states or on other replicas. Snapshots taken before do not have
+    /// The index exists only in this store, not in the log, in checkpoints or on other replicas. Snapshots taken before do not have
     /// it, and watches cannot use it.
     ///
     /// # Errors
@@ -38,7 +38,7 @@ impl<S: Schema> Store<S> {
     /// [reference](crate::plumbing::References) needs it.
     ///
     /// Snapshots taken before keep the index. Later queries that use it panic. Only this store drops the index: if the kind declares
-    /// it, the index and its uniqueness are back after restoring a saved state or reopening the log.
+    /// it, the index and its uniqueness are back after restoring a checkpoint or reopening the log.
     ///
     /// # Panics
     /// If called inside a transaction of the same store.

@@ -44,7 +44,7 @@ impl<S: Schema> Store<S> {
         open.run(transaction).wait()
     }
 
-    /// Waits until this member leads a term that the history of a saved state has not reached.
+    /// Waits until this member leads a term that the history of a backup has not reached.
     pub(super) fn raise_term(&self, saved: LogPosition) -> Result<(), RestoreStateError> {
         self.shared().refuse_in_predicate("changed");
         let passed = self.shared().options.passed_term(saved);

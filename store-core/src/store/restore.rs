@@ -33,7 +33,7 @@ impl<S: Schema> Store<S> {
     /// Call it on the leader, if the store must keep running. Otherwise, prefer to create a new log from the backup: with the subcommand
     /// `init --from`, or with `Journal::bootstrap_from`, `Database::create_from` or `RaftBuilder::backup`.
     ///
-    /// If the saved state is from this store's own history, the transaction has the next version. Otherwise its version
+    /// If the backup is from this store's own history, the transaction has the next version. Otherwise its version
     /// [leaps](Version::leap_above): the other store may have gone on after it was saved, and its clients may still hold those versions.
     /// They then get a conflict or [`HistoryError::Compacted`](proposer::HistoryError::Compacted), instead of another state.
     /// The [fencing token](Store::leading_term) leaps, too. In a cluster, the leader is first elected again for that.
@@ -45,14 +45,14 @@ impl<S: Schema> Store<S> {
     ///
     /// The whole difference becomes one log entry, which holds up all other writes. It may have 1 GiB in a journal, and otherwise
     /// 1 023 MiB. Deleted objects count, unless they have a [tombstone](crate::Object::tombstone). For a larger difference, start a new store
-    /// from the backup. The guide "Memory" says how much memory a restore needs. Of a saved state that exceeds the quota, the store keeps
+    /// from the backup. The guide "Memory" says how much memory a restore needs. Of a backup that exceeds the quota, the store keeps
     /// only as many decoded objects as would fit.
     ///
     /// A leader refuses a restore if its disk has no room for both the entry and the restored state. It cannot check its followers, and a
     /// follower stops if the entry does not fit. So give each member free space of twice the backup's size, plus the current state's size.
     ///
     /// # Errors
-    /// If the saved state cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
+    /// If the backup cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
     /// must leap, and a proposer with a [`Cluster`](proposer::Cluster) does not [raise its term](proposer::Quorum::raise_term).
     pub fn restore(&self, mut from: impl Read) -> Result<Version, RestoreStateError> {
         self.restore_backup(&mut from, None)
@@ -70,7 +70,7 @@ impl<S: Schema> Store<S> {
         self.restore_backup(&mut from, Some(key.clone()))
     }
 
-    /// For `store-cli`: like [`Store::restore`], but first shows `confirm` the saved state, and the fields that this program drops of it.
+    /// For `store-cli`: like [`Store::restore`], but first shows `confirm` the backup, and the fields that this program drops of it.
     /// Returns `None` if that declines.
     #[doc(hidden)]
     pub fn restore_if(
@@ -89,7 +89,7 @@ impl<S: Schema> Store<S> {
         is_confirmed.then(|| self.restore_saved(&saved)).transpose()
     }
 
-    /// For `stated`: like [`Store::restore`], but `amend` first edits the saved state in its second argument. The first has the state that
+    /// For `stated`: like [`Store::restore`], but `amend` first edits the backup in its second argument. The first has the state that
     /// the restore replaces, and no other write comes in between. Watchers see only the result.
     #[doc(hidden)]
     pub fn restore_amended(
@@ -154,7 +154,7 @@ impl<S: Schema> Store<S> {
         self.restore_saved(&self.read_saved(from, key, &|_, _| {})?)
     }
 
-    /// Returns a saved state, which shares its equal objects with the current state. The key defaults to that of the log.
+    /// Returns a backup, which shares its equal objects with the current state. The key defaults to that of the log.
     fn read_saved(
         &self,
         from: &mut dyn Read,

@@ -4,11 +4,11 @@ use proposer::{AbortReason, RestoreError, Term};
 
 use crate::object::error::TransactionError;
 
-/// Why a saved state was not restored.
+/// Why a backup was not restored.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RestoreStateError {
-    /// The saved state cannot be read.
+    /// The backup cannot be read.
     #[error(transparent)]
     Saved(#[from] RestoreError),
     /// The transaction was not committed.
@@ -16,7 +16,7 @@ pub enum RestoreStateError {
     Transaction(TransactionError<!>),
     /// The state is from another history, and the proposer's [`Cluster`](proposer::Cluster) has not raised its fencing token. Nothing was changed.
     #[error(
-        "the cluster leads term {term}, but the history of the saved state may have used fencing tokens up to {passed}; implement `Quorum::raise_term` in the proposer"
+        "the cluster leads term {term}, but the history of the backup may have used fencing tokens up to {passed}; implement `Quorum::raise_term` in the proposer"
     )]
     TermNotRaised {
         /// The term that the cluster leads.

@@ -115,7 +115,7 @@ impl<S: Schema> Store<S> {
     /// Returns the position of a version, for clients that resume a watch and do not know the epoch.
     ///
     /// # Errors
-    /// [`HistoryError::Compacted`] if the version is from before a restore. The client may have watched the store whose saved state was
+    /// [`HistoryError::Compacted`] if the version is from before a restore. The client may have watched the store whose backup was
     /// restored, where the same version belongs to another state. [`HistoryError::NoState`] if this member has no state.
     ///
     /// # Blocking

@@ -56,7 +56,7 @@ impl<S: Schema> Snapshot<S> {
 
     /// Whether this is a state of the store, although perhaps an old one.
     ///
-    /// A store has a state once it has led, or has received a transaction or a saved state. A member of a cluster also needs everything
+    /// A store has a state once it has led, or has received a transaction or a checkpoint. A member of a cluster also needs everything
     /// that was committed before it was added. Once a store has a state, it keeps one.
     ///
     /// Until then, its tables are empty or incomplete, so queries panic. [`Store::try_view`](crate::Store::try_view) returns an error instead.

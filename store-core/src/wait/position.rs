@@ -94,7 +94,7 @@ impl<'de> serde::Deserialize<'de> for Position {
 #[error("`{0}` is not a position; write VERSION@EPOCH, for example 42@7")]
 pub struct ParsePositionError(String);
 
-/// The first version of each epoch since the store was opened, and the versions that it reached by installing a saved state. Shared
+/// The first version of each epoch since the store was opened, and the versions that it reached by installing a checkpoint. Shared
 /// with the watchers, whose batches carry only a version.
 ///
 /// It grows by one entry per restore.
@@ -119,7 +119,7 @@ impl Epochs {
         }
     }
 
-    /// Records that a saved state has brought the store from `before` to `version`. Versions must be ascending.
+    /// Records that a checkpoint has brought the store from `before` to `version`. Versions must be ascending.
     pub(crate) fn install(&self, before: Version, version: Version) {
         lock(&self.0).installed.push((version, before));
     }
@@ -129,7 +129,7 @@ impl Epochs {
         self.describe(version).0
     }
 
-    /// Returns a version with its epoch, and the version before it if a saved state has brought the store to it.
+    /// Returns a version with its epoch, and the version before it if a checkpoint has brought the store to it.
     pub(crate) fn describe(&self, version: Version) -> (Position, Option<Version>) {
         let Breaks { begun, installed } = &*lock(&self.0);
         let before = begun.partition_point(|begin| begin.version <= version);

@@ -44,7 +44,7 @@ impl<S: Schema> EventBatch<S> {
     }
 
     /// Whether the batch stands for several transactions, which this replica has never seen: it was so far behind that it received
-    /// the leader's saved state instead.
+    /// the leader's checkpoint instead.
     ///
     /// The events are then the difference between the two states. They bring a copy of the state up to date, but lack the changes in
     /// between, such as an object that was created and deleted again. Only a watch [that accepts them](crate::Watch::with_merged_batches)
@@ -107,7 +107,7 @@ impl<S: Schema> fmt::Debug for EventBatch<S> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum WatchEnd {
-    /// The watcher fell behind by more than its buffer or the log can hold, or its replica has received a saved state in place of
+    /// The watcher fell behind by more than its buffer or the log can hold, or its replica has received a checkpoint in place of
     /// transactions. Watch again from this version; that fails if the history no longer has everything that the watch needs.
     #[error("the watch fell behind; resume it from version {resume_from}")]
     Lagged {

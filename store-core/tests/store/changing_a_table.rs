@@ -120,9 +120,9 @@ fn a_conversion_also_gets_former_values() {
     open::<second::Program>(dir.path()).unwrap();
 }
 
-/// The previous release could not read the saved state of a release with a new format, although that had written no object.
+/// The previous release could not read the checkpoint of a release with a new format, although that had written no object.
 #[test]
-fn the_previous_release_reads_a_saved_state_until_an_object_is_written_in_the_new_format() {
+fn the_previous_release_reads_a_checkpoint_until_an_object_is_written_in_the_new_format() {
     for found in Found::BOTH {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path();
@@ -164,7 +164,7 @@ fn the_previous_release_reads_a_saved_state_until_an_object_is_written_in_the_ne
     }
 }
 
-/// The fixture is a saved state of `second`, with a job that it has converted.
+/// The fixture is a checkpoint of `second`, with a job that it has converted.
 #[test]
 fn a_recorded_state_with_two_formats_is_read_by_both_releases() {
     fn restored<S: Schema, O: Kind<S> + Clone>() -> String {

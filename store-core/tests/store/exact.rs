@@ -117,7 +117,7 @@ fn a_debug_build_refuses_an_object_that_breaks_the_promise() {
 
 /// The maps of two replicas have different orders.
 #[test]
-fn a_replica_accepts_a_saved_state_of_its_own_version_whose_maps_have_another_order() {
+fn a_replica_accepts_a_checkpoint_of_its_own_version_whose_maps_have_another_order() {
     let log = Manual::new();
     let store = Store::<Tables>::new(log.clone()).unwrap();
     let map = (0..20).map(|key| (key, None)).collect();
@@ -129,7 +129,7 @@ fn a_replica_accepts_a_saved_state_of_its_own_version_whose_maps_have_another_or
 }
 
 #[test]
-fn a_replica_refuses_a_saved_state_of_its_own_version_with_other_content() {
+fn a_replica_refuses_a_checkpoint_of_its_own_version_with_other_content() {
     let [(own, store), (other, _store)] = [1, 2].map(|number| {
         let log = Manual::new();
         let store = Store::<Tables>::new(log.clone()).unwrap();

@@ -48,7 +48,7 @@ schema! { struct Upgraded: Base { NewRack } }
 schema! { struct Rest: Base {} const RETIRED_TABLES: &[&str] = &["rack"]; }
 schema! { struct Flat { Gone, Rack, Host } }
 
-/// Returns the bytes of a transaction in the log, and the saved state after it.
+/// Returns the bytes of a transaction in the log, and the checkpoint after it.
 fn written<S: Schema>(
     write: impl Fn(&mut WriteTx<'_, S>) -> Result<(), CreateError>,
 ) -> (Vec<u8>, Vec<u8>) {

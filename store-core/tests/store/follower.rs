@@ -46,7 +46,7 @@ fn the_missing_transactions_close_a_gap() {
     assert_eq!(log.apply(&a).unwrap(), Received::Applied);
     assert_eq!(
         log.apply(&c).unwrap_err().to_string(),
-        "version 3 does not follow version 1; apply the transactions in between, or restore a saved state of the original"
+        "version 3 does not follow version 1; apply the transactions in between, or restore a backup of the original"
     );
     let received = [&a, &b, &c, &b].map(|change| log.apply(change).unwrap());
     let (applied, repeated) = (Received::Applied, Received::Repeated);
@@ -62,7 +62,7 @@ fn a_refusal_changes_nothing() {
     let with_payload = |payload| Change { payload, ..b };
     let damaged = log.apply(&with_payload(vec![0xff; 9])).unwrap_err();
     assert_matches!(damaged, FollowError::Decode(_));
-    assert!(!damaged.needs_saved_state());
+    assert!(!damaged.needs_checkpoint());
     let diverged = log.apply(&with_payload(a.payload)).unwrap_err();
     assert_matches!(diverged, FollowError::Diverged(_));
     let older = log.restore(&*empty).unwrap_err();
@@ -78,7 +78,7 @@ fn a_refusal_changes_nothing() {
 }
 
 #[test]
-fn a_watch_from_before_the_saved_state_is_compacted() {
+fn a_watch_from_before_the_checkpoint_is_compacted() {
     let (original, (copy, log)) = (store(), follower());
     let first = create(&original, [job("a")]);
     create(&original, [job("b")]);

@@ -166,7 +166,7 @@ fn a_journal_begins_with_a_backup_only_in_an_empty_directory() {
 }
 
 #[test]
-fn a_damaged_saved_state_gets_advice() {
+fn a_damaged_checkpoint_gets_advice() {
     let (dir, origin) = (tempfile::tempdir().unwrap(), store());
     create(&origin, [job("a")]);
     fs::write(

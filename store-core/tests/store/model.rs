@@ -46,7 +46,7 @@ enum Step {
     /// One list of writes per step. The batch may split the steps over several transactions.
     Batch(Vec<Vec<Write>>),
     Save,
-    /// Opens a new store from the last saved state.
+    /// Opens a new store from the last checkpoint.
     Restore,
     /// Drops an index, or adds it if it does not exist.
     Reindex,

@@ -116,7 +116,7 @@ fn a_follower_that_has_received_nothing_has_no_state() {
 }
 
 #[test]
-fn a_leadership_an_empty_saved_state_and_catching_up_each_give_a_state() {
+fn a_leadership_an_empty_checkpoint_and_catching_up_each_give_a_state() {
     for way in 0..3 {
         let (copy, replica) = mirror(true);
         let mut state = copy.wait_for(Version::ZERO);

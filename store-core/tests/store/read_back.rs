@@ -231,7 +231,7 @@ impl From<List> for Option<Vec<Value>> {
 program!(Later(AnyLater: Careless));
 
 #[test]
-fn an_old_object_that_cannot_be_written_again_reaches_neither_log_nor_saved_state() {
+fn an_old_object_that_cannot_be_written_again_reaches_neither_log_nor_checkpoint() {
     let dir = written_before(&[awkward::Job::new("dig", Vec::new())], false);
     let (mut backup, mut empty) = (Vec::new(), Vec::new());
     open::<Before>(dir.path())
@@ -332,7 +332,7 @@ fn the_encoding_of_the_schema_counts() {
             "{error}"
         );
     }
-    // Saved states have another encoding, which no write has checked.
+    // Checkpoints have another encoding, which no write has checked.
     write("a").unwrap();
     let error = store.save(Vec::new()).unwrap_err().to_string();
     assert!(error.contains("job dig cannot be saved"), "{error}");

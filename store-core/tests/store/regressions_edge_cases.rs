@@ -1,4 +1,4 @@
-//! Regression tests of edge cases: damaged saved states, panics, and wakers that use the store. Each comment describes
+//! Regression tests of edge cases: damaged checkpoints, panics, and wakers that use the store. Each comment describes
 //! the defect.
 
 use std::assert_matches;
@@ -20,7 +20,7 @@ fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
     (Store::with_options(log.clone(), options()).unwrap(), log)
 }
 
-/// Restoring a saved state with an older version but equal content decreased the version, and the next commit panicked.
+/// Restoring a checkpoint with an older version but equal content decreased the version, and the next commit panicked.
 #[test]
 fn a_restore_never_decreases_the_version() {
     let mut empty = Vec::new();
@@ -36,9 +36,9 @@ fn a_restore_never_decreases_the_version() {
     log.commit(1);
 }
 
-/// A well-formed saved state with the maximum epoch caused a panic.
+/// A well-formed checkpoint with the maximum epoch caused a panic.
 #[test]
-fn a_saved_state_with_the_maximum_epoch_does_not_panic() {
+fn a_checkpoint_with_the_maximum_epoch_does_not_panic() {
     let mut bytes = Vec::new();
     filled().save(&mut bytes).unwrap();
     bytes[12..20].copy_from_slice(&u64::MAX.to_le_bytes());
@@ -49,9 +49,9 @@ fn a_saved_state_with_the_maximum_epoch_does_not_panic() {
     assert!(outcome.is_ok());
 }
 
-/// Installing a saved state with the maximum version caused a panic, after the replica had published the state.
+/// Installing a checkpoint with the maximum version caused a panic, after the replica had published the state.
 #[test]
-fn a_saved_state_with_the_maximum_version_does_not_panic() {
+fn a_checkpoint_with_the_maximum_version_does_not_panic() {
     let mut bytes = Vec::new();
     filled().save(&mut bytes).unwrap();
     bytes[20..28].copy_from_slice(&u64::MAX.to_le_bytes());
@@ -72,7 +72,7 @@ fn filled() -> LocalStore {
     store
 }
 
-/// With a clock far in the future, the store chose an epoch that a saved state must not have. So its saved states could
+/// With a clock far in the future, the store chose an epoch that a checkpoint must not have. So its checkpoints could
 /// not be restored.
 #[test]
 fn a_state_saved_with_a_wrong_clock_can_be_restored() {

@@ -149,7 +149,7 @@ fn after_a_restart_a_watch_from_a_compacted_version_is_rejected() {
     assert_eq!(drain(&mut events), all[after..]);
 }
 
-/// If the store was opened from a saved state, only the log knows to which epoch an earlier version belongs.
+/// If the store was opened from a checkpoint, only the log knows to which epoch an earlier version belongs.
 #[test]
 fn after_a_restart_a_version_from_before_a_restore_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
@@ -176,7 +176,7 @@ fn after_a_restart_a_version_from_before_a_restore_is_rejected() {
     assert_eq!(
         log.stats().replayed,
         0,
-        "the store opens from the saved state"
+        "the store opens from the checkpoint"
     );
     let within = |version| {
         store

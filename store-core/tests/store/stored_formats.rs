@@ -95,7 +95,7 @@ fn journal<S: Schema>(dir: &Path) -> Result<Store<S>, StartError> {
     Store::new(Journal::open_or_create(dir, JournalOptions::default())?)
 }
 
-/// Writes a job and a worker, to a log and to a saved state.
+/// Writes a job and a worker, to a log and to a checkpoint.
 fn written(dir: &Path) -> Vec<u8> {
     let store = journal::<Runner>(dir).unwrap();
     create(&store, [job("dig")]);

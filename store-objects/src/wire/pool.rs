@@ -16,7 +16,7 @@ const MESSAGES_MIN: usize = 1_024;
 ///
 /// The pool keeps only weak references. A cleanup removes those that are dead once there are twice as many entries as
 /// remained after the last cleanup, so its cost is proportional to the number of additions. A known message is not decoded
-/// again, only compared, which also makes reading a log or a saved state fast.
+/// again, only compared, which also makes reading a log or a checkpoint fast.
 pub(crate) struct Pool<M>(LazyLock<Mutex<Messages<M>>>);
 
 struct Messages<M> {

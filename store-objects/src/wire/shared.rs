@@ -210,7 +210,7 @@ mod tests {
     use super::*;
     use crate::wire::Annotations;
 
-    /// For example, no other node has the same description as one decoded from a saved state.
+    /// For example, no other node has the same description as one decoded from a checkpoint.
     #[test]
     fn only_shared_messages_cache_their_encoding() {
         let name = "a".to_owned();

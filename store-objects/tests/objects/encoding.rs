@@ -1,4 +1,4 @@
-//! The encoding in the log and the saved state is SwarmKit's, in both directions.
+//! The encoding in the log and the checkpoint is SwarmKit's, in both directions.
 
 use std::assert_matches;
 use std::fs;
@@ -83,7 +83,7 @@ fn a_shortened_deletion_has_only_the_id() {
 }
 
 #[test]
-fn golden_saved_states_are_sequences_of_records() {
+fn golden_checkpoints_are_sequences_of_records() {
     for name in ["store_snapshot", "store_snapshot_zero"] {
         let bytes = golden(name);
         let mut rest = bytes.as_slice();
@@ -207,15 +207,15 @@ fn invalid_records_are_errors() {
     );
     assert_eq!(
         read(&[11 << 3 | 2, 0]),
-        "field 11 of the saved state is not a known kind of object"
+        "field 11 of the checkpoint is not a known kind of object"
     );
     assert_eq!(
         read(&[1 << 3, 0]),
-        "field 1 of the saved state is not a list of objects"
+        "field 1 of the checkpoint is not a list of objects"
     );
 }
 
-/// Creates an object that is also in the saved state, with another version, and one that is not.
+/// Creates an object that is also in the checkpoint, with another version, and one that is not.
 fn seed<O: Sample>(store: &LocalStore) {
     create(
         store,

@@ -119,7 +119,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn every_object_survives_the_log_and_a_saved_state(mut random in Just(()).prop_perturb(|(), random| random)) {
+    fn every_object_survives_the_log_and_a_checkpoint(mut random in Just(()).prop_perturb(|(), random| random)) {
         macro_rules! check {
             ($($kind:ident $name:ident $details:tt)+) => {
                 $(survives::<wire::$kind>(stringify!($kind), &mut random);)+

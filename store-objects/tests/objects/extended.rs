@@ -1,6 +1,6 @@
 //! Schemas that extend `Orchestration`, once and twice.
 //!
-//! `fixtures/extended` has the bytes of [`mixed`]: as an entry of the log, and as a saved state.
+//! `fixtures/extended` has the bytes of [`mixed`]: as an entry of the log, and as a checkpoint.
 
 use std::assert_matches;
 use std::fs;

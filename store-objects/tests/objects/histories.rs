@@ -1,4 +1,4 @@
-//! After random changes to objects of any kind: each index finds the same as a scan, restoring a saved state returns the same
+//! After random changes to objects of any kind: each index finds the same as a scan, restoring a checkpoint returns the same
 //! state, and a replica that applies the log's actions has the same state.
 
 use std::sync::Arc;
@@ -135,7 +135,7 @@ proptest! {
         store.check_invariants();
         assert_all_scans(&view);
 
-        // Restoring a saved state returns the same objects, even over other ones. Saving again returns the same bytes after the header.
+        // Restoring a checkpoint returns the same objects, even over other ones. Saving again returns the same bytes after the header.
         let mut saved = Vec::new();
         store.save(&mut saved).unwrap();
         let copy = Store::<Orchestration>::new(Loopback::new()).unwrap();
@@ -161,5 +161,5 @@ proptest! {
     }
 }
 
-/// Length of the header of a saved state, which contains its position in the history.
+/// Length of the header of a checkpoint, which contains its position in the history.
 const HEADER: usize = Stamp::SIZE + 4 * 8 + 4;

@@ -71,7 +71,7 @@ fn tasks_from_the_log_share_what_is_equal() {
 }
 
 #[test]
-fn tasks_from_a_saved_state_share_what_is_equal() {
+fn tasks_from_a_checkpoint_share_what_is_equal() {
     let store = store();
     create(
         &store,

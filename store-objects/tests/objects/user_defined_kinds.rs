@@ -110,7 +110,7 @@ fn user_defined_kinds_can_be_found_and_watched() {
 }
 
 #[test]
-fn user_defined_kinds_survive_the_log_and_the_saved_state() {
+fn user_defined_kinds_survive_the_log_and_the_checkpoint() {
     let dir = tempfile::tempdir().unwrap();
     let open = || {
         let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();

@@ -42,7 +42,7 @@ pub struct SaveRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct SaveResponse {
-    /// The next part of the saved state.
+    /// The next part of the backup.
     #[prost(bytes = "bytes", tag = "1")]
     pub data: ::prost::bytes::Bytes,
     /// Number of objects in the parts so far, approximately.
@@ -58,7 +58,7 @@ pub struct SaveResponse {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct RestoreRequest {
-    /// The next part of the saved state.
+    /// The next part of the backup.
     #[prost(bytes = "bytes", tag = "1")]
     pub data: ::prost::bytes::Bytes,
 }
@@ -90,7 +90,7 @@ crate::service::service! {
     "Status": unary status(StatusRequest) -> StatusResponse;
     /// Returns the committed state of the member that answers. Writes continue meanwhile.
     "Save": server_streaming save(SaveRequest) -> SaveResponse, SaveStream;
-    /// Replaces the state of the whole cluster with a saved one, in one transaction. Nothing changes if the saved state is incomplete
+    /// Replaces the state of the whole cluster with a saved one, in one transaction. Nothing changes if the backup is incomplete
     /// or damaged.
     "Restore": client_streaming restore(RestoreRequest) -> RestoreResponse;
     /// Returns the version of the member that answers, then the digest of its state at a later version, which the caller names.
@@ -99,14 +99,14 @@ crate::service::service! {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CheckBackupResponse {
-    /// Number of objects in the saved state.
+    /// Number of objects in the backup.
     #[prost(uint64, tag = "1")]
     pub objects: u64,
 }
 
 crate::service::service! {
     "statehouse.v1.Backup": Backup, backup_client::BackupClient, backup_server::BackupServer;
-    /// Checks that the member that answers could restore a saved state, and changes nothing. Fails as `Store.Restore` does for a saved state
+    /// Checks that the member that answers could restore a backup, and changes nothing. Fails as `Store.Restore` does for a backup
     /// that is incomplete, damaged, too large or of a later release.
     "Check": client_streaming check(RestoreRequest) -> CheckBackupResponse;
 }

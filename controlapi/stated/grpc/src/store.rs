@@ -1,6 +1,6 @@
 //! The `statehouse.v1.Store` service: the state as a whole.
 //!
-//! - `Save` and `Restore` send a saved state in parts, as `store-core` writes it. It has checksums and an end, so an incomplete one
+//! - `Save` and `Restore` send a backup in parts, as `store-core` writes it. It has checksums and an end, so an incomplete one
 //!   is rejected before anything changes. `harm.rs` says what a restore stops.
 //! - `Digest` tells others which state this member has (`digest.rs`).
 

@@ -8,7 +8,7 @@
 //! - If the server ends the watch, a status with the version to resume from.
 //!
 //! A watch cannot resume from a version before a restore: the error says that the history is gone. A watch ends with the same error if
-//! its manager was so far behind that it received the leader's saved state instead of the transactions.
+//! its manager was so far behind that it received the leader's checkpoint instead of the transactions.
 //!
 //! # Slow clients
 //! The store buffers a limited number of transactions for each client. If the buffer is full, the watch ends and the client

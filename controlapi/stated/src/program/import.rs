@@ -171,7 +171,7 @@ fn write(
     let open::Opened { store, journal, .. } = open::journal(&vault, StoreOptions::default())?;
     store.restore_objects(version, objects).map_err(refused)?;
     bootstrap(&store, &IdSource::new())?;
-    // Later managers then get a saved state, instead of one entry with all objects.
+    // Later managers then get a checkpoint, instead of one entry with all objects.
     let compacted = journal.map(|journal| journal.compact_now()).transpose();
     compacted.map_err(cannot("write", dir))?;
     let state = store.view();

@@ -10,7 +10,7 @@ use stated_testing::{Need, Stated, skip};
 use crate::statectl::{Terminal, statectl};
 
 #[test]
-fn a_saved_state_can_be_restored() {
+fn a_checkpoint_can_be_restored() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("saved");
     let name = file.to_str().unwrap();
@@ -45,7 +45,7 @@ fn a_saved_state_can_be_restored() {
 }
 
 #[test]
-fn a_file_that_is_no_saved_state_is_not_restored() {
+fn a_file_that_is_no_checkpoint_is_not_restored() {
     let terminal = Terminal::open();
     let file = terminal.directory.path().join("other");
     fs::write(&file, vec![b'x'; 5 << 20]).unwrap();

@@ -71,7 +71,7 @@ async fn a_full_disk_rejects_growth_until_something_is_removed() {
     let server = start();
     let mut client = server.control().await;
     assert_eq!(configs(&mut client).await, ids.len());
-    // The last configs may have taken space that the next saved state needs.
+    // The last configs may have taken space that the next checkpoint needs.
     let (first, others) = ids.split_at(4);
     for id in first {
         remove(&mut client, id).await;

@@ -1,4 +1,4 @@
-//! Watches on a manager that lacks a part of the history: it has received the leader's saved state, or its log has no old objects.
+//! Watches on a manager that lacks a part of the history: it has received the leader's checkpoint, or its log has no old objects.
 
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -76,7 +76,7 @@ impl Pair {
         }
     }
 
-    /// Sends the leader's saved state to the follower.
+    /// Sends the leader's checkpoint to the follower.
     fn transfer(&self) {
         let mut saved = Vec::new();
         self.leader.save(&mut saved).unwrap();
@@ -156,7 +156,7 @@ fn node(id: &str) -> Node {
 
 /// The stream went on without the skipped transactions.
 #[tokio::test]
-async fn a_watch_ends_when_its_manager_receives_the_leaders_saved_state() {
+async fn a_watch_ends_when_its_manager_receives_the_leaders_checkpoint() {
     let (pair, (_trigger, shutdown)) = (Pair::new(), shutdown());
     let create = |id| pair.leader.update(|tx| tx.create(node(id))).unwrap();
     create("first");

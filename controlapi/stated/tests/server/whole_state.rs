@@ -53,7 +53,7 @@ impl Server {
         names
     }
 
-    /// Returns the saved state in parts, and its version.
+    /// Returns the backup in parts, and its version.
     async fn save(&mut self) -> (Vec<Vec<u8>>, u64) {
         let mut responses = self.store.save(SaveRequest {}).await.unwrap().into_inner();
         let mut parts = Vec::new();
@@ -91,7 +91,7 @@ impl Server {
 }
 
 #[tokio::test]
-async fn a_saved_state_is_restored_on_another_server() {
+async fn a_checkpoint_is_restored_on_another_server() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let mut first = Server::start(directories[0].path()).await;
     let mut second = Server::start(directories[1].path()).await;

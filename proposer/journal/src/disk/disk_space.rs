@@ -16,7 +16,7 @@ pub(crate) struct DiskSpace {
 }
 
 impl DiskSpace {
-    /// Fills the reserve, given the size of the last saved state.
+    /// Fills the reserve, given the size of the last checkpoint.
     pub(crate) fn new(reserve: Arc<Reserve>, state_dir: &StateDir, state_bytes: u64) -> Self {
         reserve.resize(state_bytes);
         let mut space = Self {
@@ -43,7 +43,7 @@ impl DiskSpace {
         self.free = state_dir.free_bytes().unwrap_or(0);
     }
 
-    /// Reserves space for the next saved state.
+    /// Reserves space for the next checkpoint.
     pub(crate) fn refill(&mut self, state_dir: &StateDir) {
         self.reserve.refill();
         self.measure(state_dir);

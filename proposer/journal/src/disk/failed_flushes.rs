@@ -150,7 +150,7 @@ fn a_journal_keeps_what_it_acknowledges_after_a_failed_flush() {
     assert_eq!(start(dir.path()).unwrap().1.payloads(), recorder.payloads());
 }
 
-/// A start repeated the flush of the last log file, and trusted the name of a saved state without any flush.
+/// A start repeated the flush of the last log file, and trusted the name of a checkpoint without any flush.
 #[test]
 fn a_start_fails_if_it_cannot_flush_what_it_finds() {
     for name in [FIRST_FILE, "log", ""] {

@@ -1,4 +1,4 @@
-//! The files of a state directory: records, log files, saved states, and their encryption.
+//! The files of a state directory: records, log files, checkpoints, and their encryption.
 //!
 //! `journal` and `raft_log` both keep their log in these files. This module starts no threads and applies nothing.
 //!

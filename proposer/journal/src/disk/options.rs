@@ -13,7 +13,7 @@ const QUEUE_ENTRIES_MAX: usize = 8_192;
 const GROUP_ENTRIES_MAX: usize = 1_024;
 /// Bytes per flush: a disk writes them in about the time of an empty flush.
 const GROUP_BYTES_MAX: usize = 4 << 20;
-/// Entries to keep before a saved state, as in `SwarmKit`.
+/// Entries to keep before a checkpoint, as in `SwarmKit`.
 const HISTORY_ENTRIES_KEPT: u64 = 500;
 /// Entries per log file: fewer than the 100 000 between compactions, so that each compaction can remove a file.
 const FILE_ENTRIES_MAX: usize = 65_536;
@@ -38,7 +38,7 @@ pub struct JournalOptions {
     pub compact_after_entries: CompactionLimit,
     /// The same in encoded bytes. Default: [`CompactionLimit::Adaptive`].
     pub compact_after_bytes: CompactionLimit,
-    /// Number of entries before the saved state that stay readable. Default: 500. More may stay, because only whole files are
+    /// Number of entries before the checkpoint that stay readable. Default: 500. More may stay, because only whole files are
     /// removed. Fewer may stay if they take more than 8 KiB each and, together, more than the state. On a full disk, none stay.
     pub history_entries_kept: u64,
     /// Number of entries to keep in memory, so that reading them needs no disk access. Default: 4 096.

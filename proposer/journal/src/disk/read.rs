@@ -93,7 +93,7 @@ impl LogFiles {
         self.files.is_empty() && was_used()
     }
 
-    /// Leaves out the files that a saved state replaces, and returns them. They precede the last file whose head `is_saved` accepts.
+    /// Leaves out the files that a checkpoint replaces, and returns them. They precede the last file whose head `is_saved` accepts.
     pub(crate) fn skip_saved(
         &mut self,
         state_dir: &StateDir,

@@ -1,7 +1,7 @@
 //! Reserved disk space, so that the store can recover from a full disk.
 //!
 //! The space is allocated to a file without content. Removing that file makes room for operations that must succeed on a full disk: a
-//! start, the next saved state, and transactions that do not grow the state. Transactions that grow it never use the reserve.
+//! start, the next checkpoint, and transactions that do not grow the state. Transactions that grow it never use the reserve.
 
 use std::fs::{self, File};
 use std::io;
@@ -30,7 +30,7 @@ const BLOCK_BYTES: u64 = 512;
 /// The thread that has saved a state resizes the reserve, which takes long on some file systems. A log waits for it only on a full disk.
 pub(crate) struct Reserve {
     path: PathBuf,
-    /// The size of the last saved state in bytes. Locked while the file changes.
+    /// The size of the last checkpoint in bytes. Locked while the file changes.
     state_bytes: Mutex<u64>,
     /// Number of bytes that the reserve lacks.
     missing_bytes: AtomicU64,
@@ -55,7 +55,7 @@ impl Reserve {
         Self::of(state_dir).path.exists()
     }
 
-    /// Whether the reserve is too small for the next saved state.
+    /// Whether the reserve is too small for the next checkpoint.
     pub(crate) fn is_short(&self) -> bool {
         self.is_short.load(Ordering::Relaxed)
     }
@@ -90,7 +90,7 @@ impl Reserve {
         write()
     }
 
-    /// Reserves space for the next saved state, given the size of the last one. Reserves less if the disk has less.
+    /// Reserves space for the next checkpoint, given the size of the last one. Reserves less if the disk has less.
     pub(crate) fn resize(&self, state_bytes: u64) {
         let mut held = lock(&self.state_bytes);
         *held = state_bytes;

@@ -1,4 +1,4 @@
-//! Files with saved states. Each is written under a temporary name and then renamed, so that a named one is always complete.
+//! Files with checkpoints. Each is written under a temporary name and then renamed, so that a named one is always complete.
 //!
 //! The replica defines their content, and detects damage in it.
 
@@ -15,6 +15,7 @@ use proposer::internal::files::remove_if_found;
 use proposer::internal::files::{FileResult as _, Operation};
 use proposer::{LogPosition, Replica, RestoreError, StartError, Version};
 
+/// The keys of stored files are derived from this text, so it must never change.
 pub(crate) const PURPOSE: &str = "saved state";
 const PREFIX: &str = "state-";
 const PART: &str = "state.part";
@@ -38,18 +39,18 @@ pub(crate) fn write(
     Ok(position)
 }
 
-/// Removes an unfinished saved state.
+/// Removes an unfinished checkpoint.
 pub(crate) fn remove_part(dir: &Path) -> io::Result<()> {
     remove_if_found(&dir.join(PART))
 }
 
-/// Returns the size of the newest saved state in bytes; zero if there is none.
+/// Returns the size of the newest checkpoint in bytes; zero if there is none.
 pub(crate) fn newest_bytes(dir: &Path) -> io::Result<u64> {
     let states = list(dir)?;
     states.last().map_or(Ok(0), |(_, path)| len_if_found(path))
 }
 
-/// Removes all saved states older than `than`.
+/// Removes all checkpoints older than `than`.
 pub(crate) fn remove_older(vault: &Vault, than: Version) -> io::Result<()> {
     let (_names, dir) = (vault.pin_names(), vault.dir());
     for (version, path) in list(dir)? {
@@ -61,15 +62,15 @@ pub(crate) fn remove_older(vault: &Vault, than: Version) -> io::Result<()> {
     flush_dir(dir)
 }
 
-/// What became of the saved states of a directory.
+/// What became of the checkpoints of a directory.
 pub(crate) struct Restored {
-    /// Position of the saved state that was restored, if there is an intact one.
+    /// Position of the checkpoint that was restored, if there is an intact one.
     pub(crate) position: Option<LogPosition>,
-    /// The newest saved state, if it is damaged: its version, and the error to report if the log cannot replace it.
+    /// The newest checkpoint, if it is damaged: its version, and the error to report if the log cannot replace it.
     pub(crate) damaged: Option<(Version, StartError)>,
 }
 
-/// Restores the newest intact saved state.
+/// Restores the newest intact checkpoint.
 ///
 /// An older one exists only if the node crashed while replacing it. The log then still reaches back to it.
 pub(crate) fn restore_newest<T>(
@@ -108,7 +109,7 @@ pub(crate) fn restore_newest<T>(
     Ok(Restored { position, damaged })
 }
 
-/// Passes the content of a saved state to `load`.
+/// Passes the content of a checkpoint to `load`.
 pub(crate) fn read<T>(
     vault: &Vault,
     path: &Path,
@@ -122,7 +123,7 @@ pub(crate) fn path(dir: &Path, version: Version) -> PathBuf {
     dir.join(format!("{PREFIX}{:020}", version.get()))
 }
 
-/// Returns the saved states, oldest first.
+/// Returns the checkpoints, oldest first.
 pub(crate) fn list(dir: &Path) -> io::Result<Vec<(Version, PathBuf)>> {
     let mut states = Vec::new();
     for path in paths_in(dir)? {

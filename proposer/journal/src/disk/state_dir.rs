@@ -3,8 +3,8 @@
 //! ```text
 //! lock                  contains the ID of the process that uses the directory
 //! log/                  the log files
-//! state-<version>       saved states
-//! state.part            an unfinished saved state
+//! state-<version>       checkpoints
+//! state.part            an unfinished checkpoint
 //! log-end               how far the log was durable
 //! data-key              only if the directory is encrypted
 //! reserve               disk space for emergencies
@@ -87,7 +87,7 @@ impl StateDir {
         };
         // Somebody may have replaced the lock file between opening and locking it.
         state_dir.check().map_err(failed(state_dir.path()))?;
-        // A killed process may have left the name of a saved state or a log file in the kernel's cache only.
+        // A killed process may have left the name of a checkpoint or a log file in the kernel's cache only.
         for dir in [&state_dir.dir, &state_dir.log] {
             dir.flush_entries().map_err(failed(&dir.path))?;
         }
@@ -164,7 +164,7 @@ pub fn has_log(dir: &Path) -> bool {
 /// The file that notes the end of the log.
 pub(super) const LOG_END: &str = "log-end";
 
-/// Whether a directory has a log, the note of its end, or a saved state. Reads none of them.
+/// Whether a directory has a log, the note of its end, or a checkpoint. Reads none of them.
 ///
 /// # Errors
 /// If the directory exists, but cannot be listed.

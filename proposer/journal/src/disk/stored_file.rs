@@ -1,4 +1,4 @@
-//! Files that are written once, such as saved states: plain, or sealed in chunks.
+//! Files that are written once, such as checkpoints: plain, or sealed in chunks.
 //!
 //! Each chunk is bound to its offset. Only the last one is shorter than the others, so a file that was cut is not authentic.
 

@@ -1,4 +1,4 @@
-//! Makes a backup, or what is left of a damaged journal, the first saved state of a new journal. The rename of that state is the one step
+//! Makes a backup, or what is left of a damaged journal, the first checkpoint of a new journal. The rename of that state is the one step
 //! that counts: after a crash before it, the directory is still empty.
 
 use std::io::{BufReader, Read};
@@ -55,7 +55,7 @@ pub(super) fn bootstrap(
         }
     };
     vault.begin()?;
-    // The name only orders the saved states, and all later ones have greater versions than the backup.
+    // The name only orders the checkpoints, and all later ones have greater versions than the backup.
     saved::write(vault, |out| state.save(out).map(|()| state.origin())).map_err(failed(dir))?;
     Ok(JournalStats::default())
 }

@@ -1,6 +1,6 @@
 //! Saves the state on a separate thread, then removes the part of the log that is no longer needed.
 //!
-//! That thread also removes the old saved state and resizes the reserve. So the writing thread does no work that grows with the state.
+//! That thread also removes the old checkpoint and resizes the reserve. So the writing thread does no work that grows with the state.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -29,11 +29,11 @@ pub(super) struct Compaction {
     pub(super) bytes: u64,
     /// Number of bytes written before that, until a save succeeds.
     pub(super) earlier_bytes: u64,
-    /// The size of the log files that end before the newest saved state, in bytes.
+    /// The size of the log files that end before the newest checkpoint, in bytes.
     pub(super) kept_bytes: u64,
     /// If the last save failed: when it did, and the pause before the next attempt.
     pub(super) retry: Option<(Instant, Duration)>,
-    /// The size of the newest saved state in bytes.
+    /// The size of the newest checkpoint in bytes.
     pub(super) state_bytes: u64,
     /// The version at the last attempt to save the state.
     pub(super) attempted: Version,
@@ -76,7 +76,7 @@ impl Compaction {
         self.budget.log_bytes_max().saturating_sub(unsaved)
     }
 
-    /// Removes the log before the saved state, except the entries to keep, up to `bytes_kept`. No save may be in progress.
+    /// Removes the log before the checkpoint, except the entries to keep, up to `bytes_kept`. No save may be in progress.
     pub(super) fn drop_log(&mut self, bytes_kept: u64) -> Result<(), String> {
         let kept = self.shared.drop_log(bytes_kept);
         self.kept_bytes = kept.map_err(|error| error.to_string())?;

@@ -71,7 +71,7 @@ pub struct JournalStats {
     pub bytes: u64,
     /// Number of flushes that made them durable.
     pub flushes: u64,
-    /// Number of entries that the start replayed after restoring the saved state.
+    /// Number of entries that the start replayed after restoring the checkpoint.
     pub replayed: u64,
     /// Number of bytes that the start cut off, left by an interrupted write.
     pub torn_bytes: u64,
@@ -81,7 +81,7 @@ pub struct JournalStats {
     pub salvaged: Option<Version>,
     /// The last version that this other directory is known to have had, if it could not be salvaged.
     pub lost: Option<Version>,
-    /// The version of the newest saved state; zero if there is none.
+    /// The version of the newest checkpoint; zero if there is none.
     pub saved: Version,
     /// Why the last attempt to save the state failed, if it did. The journal retries later.
     pub save_error: Option<String>,
@@ -488,7 +488,7 @@ impl JournalState {
         }
     }
 
-    /// Removes the log files before the saved state, except those with the entries to keep, up to `bytes_kept`. Returns the size
+    /// Removes the log files before the checkpoint, except those with the entries to keep, up to `bytes_kept`. Returns the size
     /// of the files that it has kept.
     fn drop_log(&self, bytes_kept: u64) -> io::Result<u64> {
         // The path may lead to the directory of another process by now.

@@ -1,7 +1,7 @@
-//! Restores a replica from the newest saved state and the log.
+//! Restores a replica from the newest checkpoint and the log.
 //!
-//! It does without a damaged file only if that loses no transaction: a saved state that the log replaces, or a log file that the saved
-//! state replaces. For other damage, see `salvage.rs`.
+//! It does without a damaged file only if that loses no transaction: a checkpoint that the log replaces, or a log file that the checkpoint
+//! replaces. For other damage, see `salvage.rs`.
 
 use std::panic::resume_unwind;
 use std::sync::mpsc::sync_channel;
@@ -31,19 +31,19 @@ pub(crate) struct Recovered {
     /// Position of the end of the log.
     pub(crate) end: Checkpoint,
     pub(crate) log: LogFiles,
-    /// The version of the saved state that was restored.
+    /// The version of the checkpoint that was restored.
     pub(crate) saved: Version,
     /// Number of entries applied after it.
     pub(crate) replayed: u64,
     /// Size of the entries in the log files that this state does not replace, in bytes.
     pub(crate) unsaved_bytes: u64,
-    /// The log files before the saved state, if one of them is damaged. `log` lacks them.
+    /// The log files before the checkpoint, if one of them is damaged. `log` lacks them.
     pub(crate) skipped: Vec<LogFile>,
     /// A line for each damaged file.
     pub(crate) damage: Vec<String>,
 }
 
-/// Restores the newest saved state, and applies the later entries of the log: all, or those up to the version `last`.
+/// Restores the newest checkpoint, and applies the later entries of the log: all, or those up to the version `last`.
 pub(crate) fn recover(
     state_dir: &StateDir,
     options: &JournalOptions,
@@ -74,7 +74,7 @@ pub(crate) fn recover(
             return Err(StartError::Incomplete {
                 path: state_dir.log_path().display().to_string(),
                 what: format!(
-                    "this directory was in use, but its log and its saved state are missing. First check that its volumes are mounted; \
+                    "this directory was in use, but its log and its checkpoint are missing. First check that its volumes are mounted; \
                      correcting that loses nothing. {SALVAGE_ADVICE}"
                 ),
             });
@@ -168,7 +168,7 @@ fn check_end(
 
 struct Replay {
     unapplied: Unapplied,
-    /// The newest saved state, if it is damaged: its version, and the error to report if the log cannot replace it.
+    /// The newest checkpoint, if it is damaged: its version, and the error to report if the log cannot replace it.
     damaged: Option<(Version, StartError)>,
     /// Position of the replica, once it has applied all entries so far.
     applied: LogPosition,
@@ -183,7 +183,7 @@ struct Replay {
 }
 
 impl Replay {
-    /// Reads the log. If it is damaged before the saved state, reads it without those files, and returns them.
+    /// Reads the log. If it is damaged before the checkpoint, reads it without those files, and returns them.
     fn read(
         &mut self,
         state_dir: &StateDir,
@@ -234,7 +234,7 @@ impl Reader for Replay {
                     return Err(Fault::Other(error));
                 }
                 return Err(Fault::Missing(format!(
-                    "the log begins after version {}, but the newest intact saved state has version {applied}: a saved state \
+                    "the log begins after version {}, but the newest intact checkpoint has version {applied}: a checkpoint \
                      or a log file is missing. {SALVAGE_ADVICE}",
                     head.accepted.version
                 )));
@@ -242,7 +242,7 @@ impl Reader for Replay {
             _ => {}
         }
         if self.replayed == 0 {
-            // The saved state replaces all earlier files.
+            // The checkpoint replaces all earlier files.
             self.unsaved_bytes = 0;
         }
         self.checkpoint = Some(head);

@@ -1,6 +1,6 @@
 //! Rebuilds as much as possible from the directory of a damaged journal. Changes no file.
 //!
-//! It begins with the newest intact saved state, or with the file `backup` if that is newer. It then applies each intact transaction that
+//! It begins with the newest intact checkpoint, or with the file `backup` if that is newer. It then applies each intact transaction that
 //! continues the state, wherever the damage is. It stops at the first gap, because later transactions were built on the missing ones.
 
 use std::collections::BTreeSet;

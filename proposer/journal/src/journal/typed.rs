@@ -33,7 +33,7 @@ use proposer::{
 /// ```
 ///
 /// Each transaction is on disk before it is applied. Transactions that queue up while the disk is busy share the next `fsync` (group
-/// commit). A background thread writes checkpoints, called *saved states*, so that the log can be compacted. `docs/journal.md` in the
+/// commit). A background thread writes checkpoints so that the log can be compacted. `docs/journal.md` in the
 /// repository describes crash recovery and disk use.
 ///
 /// Only one process can use a directory at a time. Dropping a journal stops it.
@@ -68,7 +68,7 @@ impl<T: Payload> Journal<T> {
         Self::in_vault(Vault::open(dir.as_ref(), None, &[])?, options)
     }
 
-    /// Like [`open`](Self::open), but encrypts the log and the saved states. The start converts a plain directory. Needs the feature
+    /// Like [`open`](Self::open), but encrypts the log and the checkpoints. The start converts a plain directory. Needs the feature
     /// `encryption`.
     ///
     /// # Errors
@@ -132,7 +132,7 @@ impl<T: Payload> Journal<T> {
         self.0.stats()
     }
 
-    /// Saves the state, removes the part of the log that is no longer needed, and returns the position of the saved state.
+    /// Saves the state, removes the part of the log that is no longer needed, and returns the position of the checkpoint.
     ///
     /// # Errors
     /// If the journal is not running, or the state cannot be written. The log is then unchanged.

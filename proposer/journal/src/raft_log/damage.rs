@@ -15,7 +15,7 @@ use proposer::{NewerFormat, StartError};
 /// The only safe advice. A damaged member cannot tell reliably how many others there are, so it covers all cases. It names the
 /// step that loses nothing first, and says what each later step gives up.
 ///
-/// The only member of a cluster has nobody to copy from. A saved state is safe for it, because loading one makes the versions leap.
+/// The only member of a cluster has nobody to copy from. A checkpoint is safe for it, because loading one makes the versions leap.
 pub const ADVICE: &str = "First check that the right volume is mounted, and that the path is right; correcting that loses nothing. \
     Otherwise keep this directory, but do not repair it or start from a copy of it. If the other members have a quorum, replace this \
     member, which loses nothing either: join anew with an empty directory and a new ID, and remove the old member, with `member replace` \

@@ -194,7 +194,7 @@ impl RaftLog {
         &self.core.state_dir.vault
     }
 
-    /// Like [`Journal::set_key`](crate::Journal::set_key). `convert_states` must make the member's saved states fit the mode.
+    /// Like [`Journal::set_key`](crate::Journal::set_key). `convert_states` must make the member's checkpoints fit the mode.
     ///
     /// # Errors
     /// If the log has failed, or a file cannot be converted.
@@ -411,7 +411,7 @@ impl RaftLog {
         written
     }
 
-    /// Reserves disk space for the next saved state, given the size of the newest one. Writes continue meanwhile.
+    /// Reserves disk space for the next checkpoint, given the size of the newest one. Writes continue meanwhile.
     pub fn reserve(&self, state_bytes: u64) {
         let core = &self.core;
         core.reserve.resize(state_bytes);
@@ -442,7 +442,7 @@ impl RaftLog {
         self.core.free_bytes.load(Ordering::Relaxed)
     }
 
-    /// Whether the disk has room for an entry, and then for a saved state. Both may use the reserve, and the state may also use the space
+    /// Whether the disk has room for an entry, and then for a checkpoint. Both may use the reserve, and the state may also use the space
     /// of the present log, which a member purges on a full disk. True if the free space is unknown.
     #[must_use]
     pub fn has_room(&self, entry_bytes: u64, state_bytes: u64) -> bool {
@@ -459,7 +459,7 @@ impl RaftLog {
         self.core.is_disk_low.load(Ordering::Relaxed)
     }
 
-    /// Returns a flag that is set while the disk may have no room for the next saved state. The leader should then reject
+    /// Returns a flag that is set while the disk may have no room for the next checkpoint. The leader should then reject
     /// transactions that grow the state. The flag does not keep the directory locked.
     #[must_use]
     pub fn disk_full_flag(&self) -> Arc<AtomicBool> {

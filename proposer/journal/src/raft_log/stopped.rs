@@ -99,7 +99,7 @@ impl StoppedDir {
         StoppedLog::new(&self.0, state, error)
     }
 
-    /// Lists the files that are damaged, also those that a start does not need. `verify` checks the saved state of a journal.
+    /// Lists the files that are damaged, also those that a start does not need. `verify` checks the checkpoint of a journal.
     ///
     /// # Errors
     /// If a file cannot be read.
@@ -132,7 +132,7 @@ impl<'a> StoppedLog<'a> {
         }
     }
 
-    /// After an error, reads the log again, without the files that a saved state replaces. That state ends before the entry `next`.
+    /// After an error, reads the log again, without the files that a checkpoint replaces. That state ends before the entry `next`.
     #[must_use]
     pub fn after_state(self, next: u64) -> Self {
         if !self.error.as_ref().is_some_and(StartError::is_damage) {

@@ -1,7 +1,7 @@
 //! Continues the directory of a [`Journal`](crate::Journal) as the log of a member.
 //!
-//! A journal's history may begin before entry 0: release 0.1.0 did not number its entries, and a log that begins at a saved state
-//! counts from there. Such a history reaches other members only in a saved state.
+//! A journal's history may begin before entry 0: release 0.1.0 did not number its entries, and a log that begins at a checkpoint
+//! counts from there. Such a history reaches other members only in a checkpoint.
 
 use std::io;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use proposer::internal::lock;
 use proposer::{LogPosition, Replica, StartError, Term, Version};
 
 impl RaftLog {
-    /// Restores the saved state. Returns its position, or `None` if there is no saved state.
+    /// Restores the checkpoint. Returns its position, or `None` if there is no checkpoint.
     ///
     /// # Errors
-    /// If the saved state is damaged, or the replica rejects it.
+    /// If the checkpoint is damaged, or the replica rejects it.
     pub fn restore_state<T>(
         &self,
         replica: &dyn Replica<T>,
@@ -30,7 +30,7 @@ impl RaftLog {
         }
     }
 
-    /// Restores the saved state of a journal and applies its log, with all the checks of a journal's start. Changes nothing on disk.
+    /// Restores the checkpoint of a journal and applies its log, with all the checks of a journal's start. Changes nothing on disk.
     ///
     /// # Errors
     /// If a part is damaged or missing, the replica rejects one, or this node has voted.

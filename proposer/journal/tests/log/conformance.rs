@@ -8,7 +8,7 @@ use proposer_journal::{Journal, JournalOptions};
 
 use crate::hooked::{at_the_second, stopped_in_a_call};
 
-/// Small limits, so that every check covers full groups, new files, saved states and compaction.
+/// Small limits, so that every check covers full groups, new files, checkpoints and compaction.
 fn small() -> JournalOptions {
     JournalOptions {
         group_entries_max: 16,

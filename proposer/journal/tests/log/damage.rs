@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use crate::common::{
-    PATIENCE, RECORD, commit, copy, forget_end, log_files, payloads, saved_states, seed, start,
+    PATIENCE, RECORD, checkpoints, commit, copy, forget_end, log_files, payloads, seed, start,
 };
 use proposer::internal::SALVAGE_ADVICE;
 use proposer::testing::{Blob, Recorder};
@@ -77,7 +77,7 @@ impl Image {
 fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     log_files(dir)
         .into_iter()
-        .chain(saved_states(dir))
+        .chain(checkpoints(dir))
         .map(|path| (path.clone(), fs::read(path).unwrap()))
         .collect()
 }
@@ -368,13 +368,13 @@ fn the_error_for_a_file_of_a_later_release_names_that_release() {
 }
 
 #[test]
-fn a_damaged_saved_state_is_an_error_unless_the_log_reaches_back_to_an_older_one() {
+fn a_damaged_checkpoint_is_an_error_unless_the_log_reaches_back_to_an_older_one() {
     let image = Image::made(|journal| {
         let saved = journal.compact_now().unwrap();
         assert_eq!(saved.version, Version::new(ENTRIES));
     });
     let dir = image.lay();
-    let state = saved_states(dir).pop().unwrap();
+    let state = checkpoints(dir).pop().unwrap();
     let mut bytes = fs::read(&state).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
@@ -393,9 +393,9 @@ fn a_damaged_saved_state_is_an_error_unless_the_log_reaches_back_to_an_older_one
     assert_eq!(recorder.payloads(), payloads(0..ENTRIES));
 }
 
-/// Regression: a damaged saved state was an error although the log contained everything.
+/// Regression: a damaged checkpoint was an error although the log contained everything.
 #[test]
-fn a_complete_log_replaces_a_damaged_saved_state() {
+fn a_complete_log_replaces_a_damaged_checkpoint() {
     let image = Image::new();
     let dir = image.lay();
     fs::write(dir.join("state-00000000000000000055"), "damaged").unwrap();
@@ -419,7 +419,7 @@ fn a_missing_log_is_detected() {
     }
     let error = refused(dir).to_string();
     assert!(
-        error.contains("its log and its saved state are missing"),
+        error.contains("its log and its checkpoint are missing"),
         "{error}"
     );
 
@@ -429,24 +429,24 @@ fn a_missing_log_is_detected() {
     }
     let error = refused(dir).to_string();
     assert!(
-        error.contains("its log and its saved state are missing"),
+        error.contains("its log and its checkpoint are missing"),
         "{error}"
     );
 }
 
 #[test]
-fn a_missing_saved_state_is_detected() {
+fn a_missing_checkpoint_is_detected() {
     let image = Image::made(|journal| {
         journal.compact_now().unwrap();
     });
     let dir = image.lay();
-    fs::remove_file(saved_states(dir).pop().unwrap()).unwrap();
+    fs::remove_file(checkpoints(dir).pop().unwrap()).unwrap();
     let error = refused(dir).to_string();
     assert!(error.contains("the log begins after version"), "{error}");
 }
 
 #[test]
-fn a_log_must_reach_its_saved_state_unless_it_has_no_files() {
+fn a_log_must_reach_its_checkpoint_unless_it_has_no_files() {
     let image = Image::made(|journal| {
         journal.compact_now().unwrap();
     });
@@ -470,9 +470,9 @@ fn a_log_must_reach_its_saved_state_unless_it_has_no_files() {
     assert_eq!(recorder.payloads(), payloads(0..ENTRIES + 30));
 }
 
-/// The journal did not start, although the saved state had everything in that file.
+/// The journal did not start, although the checkpoint had everything in that file.
 #[test]
-fn a_start_does_without_damaged_files_before_the_saved_state_and_says_so() {
+fn a_start_does_without_damaged_files_before_the_checkpoint_and_says_so() {
     let (dir, mut options) = (tempfile::tempdir().unwrap(), options());
     options.history_entries_kept = ENTRIES;
     let (journal, recorder) = start(dir.path(), &options).unwrap();
@@ -506,7 +506,7 @@ fn a_salvage_needs_a_replica_that_begins_a_new_epoch() {
         .start(Arc::new(Recorder::new()));
     let error = started.unwrap_err().to_string();
     assert!(error.contains("`Replica::new_epoch_after`"), "{error}");
-    assert!(saved_states(new.path()).is_empty());
+    assert!(checkpoints(new.path()).is_empty());
 }
 
 /// A journal on a volume that was not mounted began empty.

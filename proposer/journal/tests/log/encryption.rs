@@ -11,7 +11,7 @@ use proposer_journal::JournalOptions;
 use tempfile::TempDir;
 
 use crate::common::{
-    KEY, PAYLOAD, commit, copy, encrypt, forget_end, log_files, payloads, saved_states, start,
+    KEY, PAYLOAD, checkpoints, commit, copy, encrypt, forget_end, log_files, payloads, start,
 };
 
 /// Size of a record: header, payload, tag, nonce, mark.
@@ -26,7 +26,7 @@ fn options() -> JournalOptions {
     }
 }
 
-/// Returns a copy of a recorded directory, with two entries in its saved state and two in its log.
+/// Returns a copy of a recorded directory, with two entries in its checkpoint and two in its log.
 fn recorded() -> TempDir {
     encrypt();
     let dir = tempfile::tempdir().unwrap();
@@ -38,12 +38,7 @@ fn recorded() -> TempDir {
 }
 
 fn contents(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let files = [
-        log_files(dir),
-        saved_states(dir),
-        vec![dir.join("data-key")],
-    ]
-    .concat();
+    let files = [log_files(dir), checkpoints(dir), vec![dir.join("data-key")]].concat();
     files
         .into_iter()
         .filter_map(|path| Some((path.clone(), fs::read(path).ok()?)))
@@ -132,7 +127,7 @@ fn a_plain_file_in_an_encrypted_directory_is_tampering() {
         .0
         .set_key(None)
         .unwrap();
-    for files in [log_files, saved_states] {
+    for files in [log_files, checkpoints] {
         let dir = recorded();
         fs::copy(&files(plain.path())[0], &files(dir.path())[0]).unwrap();
         assert_matches!(refused(dir.path()), StartError::Tampered { .. });

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::mpsc::channel;
 
 use crate::common::{
-    Hooked, PAYLOAD, Paused, commit, copy, log_files, payloads, saved_states, start,
+    Hooked, PAYLOAD, Paused, checkpoints, commit, copy, log_files, payloads, start,
 };
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
@@ -127,14 +127,14 @@ fn a_copy_made_at_any_time_contains_all_acknowledged_entries() {
 }
 
 #[test]
-fn a_new_saved_state_replaces_the_previous_one() {
+fn a_new_checkpoint_replaces_the_previous_one() {
     let dir = tempfile::tempdir().unwrap();
     let (journal, recorder) = start(dir.path(), &options()).unwrap();
     let mut before = Vec::new();
     for numbers in [0..3, 3..5] {
         commit(&journal, &recorder, numbers);
         journal.compact_now().unwrap();
-        let states = saved_states(dir.path());
+        let states = checkpoints(dir.path());
         assert_eq!(states.len(), 1, "{states:?}");
         assert_ne!(states, before);
         before = states;
@@ -179,7 +179,7 @@ fn commits_continue_while_the_state_is_saved() {
     let saved = journal.compact_now().unwrap();
     assert_eq!(saved.version, Version::new(180));
     assert_eq!(journal.stats().saved, saved.version);
-    assert_eq!(saved_states(dir.path()).len(), 1);
+    assert_eq!(checkpoints(dir.path()).len(), 1);
 
     let error = journal
         .changes_between(Version::ZERO, saved.version)
@@ -215,7 +215,7 @@ fn commits_continue_while_the_state_is_saved() {
     assert_eq!(
         journal.stats().replayed,
         10,
-        "the rest is in the saved state"
+        "the rest is in the checkpoint"
     );
     let changes = journal.changes_between(oldest, Version::new(190)).unwrap();
     assert_eq!(
@@ -347,7 +347,7 @@ fn only_the_owner_can_access_the_files() {
     for file in files
         .iter()
         .chain(&log_files(&dir))
-        .chain(&saved_states(&dir))
+        .chain(&checkpoints(&dir))
     {
         assert_eq!(mode(file), 0o600, "{}", file.display());
     }

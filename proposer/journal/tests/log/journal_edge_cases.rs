@@ -360,7 +360,7 @@ fn the_end_of_a_save_is_noticed_even_if_the_queue_is_full() {
     }
     while recorder.submit(&*journal, Blob::new(0, 10)).is_ok() {}
     end_save.send(()).unwrap();
-    while crate::common::saved_states(dir.path()).is_empty() {
+    while crate::common::checkpoints(dir.path()).is_empty() {
         thread::yield_now();
     }
     go_on.send(()).unwrap();

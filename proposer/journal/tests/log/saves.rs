@@ -10,7 +10,7 @@ use proposer::testing::{Blob, Recorder};
 use proposer::{CompactionLimit, Proposer as _, Version};
 use proposer_journal::{Journal, JournalOptions};
 
-use crate::common::{Hooked, PATIENCE, commit, saved_states};
+use crate::common::{Hooked, PATIENCE, checkpoints, commit};
 
 /// Returns a gate's sender, and a function that passes the gate once for each message.
 fn gate() -> (Sender<()>, impl Fn() -> io::Result<()> + Send + Sync) {
@@ -60,9 +60,9 @@ fn no_commit_waits_for_a_save_that_follows_another_at_once() {
         for seed in 0..6 {
             recorder.submit(&journal, Blob::new(seed, 10)).unwrap();
         }
-        let before = saved_states(dir.path());
+        let before = checkpoints(dir.path());
         end_save.send(()).unwrap();
-        while saved_states(dir.path()) == before {
+        while checkpoints(dir.path()) == before {
             thread::yield_now();
         }
         apply.send(()).unwrap();

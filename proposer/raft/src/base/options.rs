@@ -16,7 +16,7 @@ const GROUP_BYTES_MAX: usize = 1 << 20;
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(400);
 /// Ten times as long as an election usually takes.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(15);
-/// Log entries that stay after a saved state, so that a follower that was away for a moment needs no saved state.
+/// Log entries that stay after a checkpoint, so that a follower that was away for a moment needs no checkpoint.
 const ENTRIES_KEPT: u64 = 1_000;
 /// One transfer leaves a fifth of a gigabit link to the log.
 const STATE_BYTES_PER_SECOND: u64 = 100_000_000;
@@ -51,10 +51,10 @@ pub struct RaftOptions {
     pub commit_timeout: Duration,
     /// Bytes of log after which the member saves the state and compacts the log. Default: [`CompactionLimit::Adaptive`].
     pub compact_after_bytes: CompactionLimit,
-    /// Number of log entries to keep before a saved state. A follower that misses more of them gets the saved state. Default: 1 000.
+    /// Number of log entries to keep before a checkpoint. A follower that misses more of them gets the checkpoint. Default: 1 000.
     /// Fewer may stay if they take more than 8 KiB each and, together, more than the state.
     pub entries_kept: u64,
-    /// Maximum rate at which this member sends a saved state to another one, in bytes per second. Default: 100 MB/s.
+    /// Maximum rate at which this member sends a checkpoint to another one, in bytes per second. Default: 100 MB/s.
     pub state_bytes_per_second: u64,
     /// Number of committed transactions to keep in memory for [`Proposer::changes_between`](proposer::Proposer::changes_between).
     /// Default: 10 000.

@@ -7,8 +7,8 @@
 //! The request says whether the cluster would be empty. So one member that forbids an empty cluster prevents it.
 //!
 //! # From a backup
-//! Only the founder's backup counts, so members cannot diverge. It is installed like a saved state from a leader, in place of the log's
-//! first entry. So the log never reaches back to the beginning, and every other member gets a saved state. The rename of that state is the
+//! Only the founder's backup counts, so members cannot diverge. It is installed like a checkpoint from a leader, in place of the log's
+//! first entry. So the log never reaches back to the beginning, and every other member gets a checkpoint. The rename of that state is the
 //! one step that founds the cluster: after a crash before it, the storage is still empty.
 
 use std::collections::BTreeMap;
@@ -31,9 +31,9 @@ use crate::member::protocol::dialer::Dialer;
 use crate::member::protocol::link::Link;
 use crate::shared::MemberState;
 use crate::storage::Storage;
+use crate::storage::checkpoints::Checkpoint;
 use crate::storage::driver::Driver;
 use crate::storage::first_state::{BackupFile, prepare};
-use crate::storage::saved_states::SavedState;
 use crate::storage::state_machine::meta;
 
 /// Reads a backup, unless the storage is in use. If this member is to found the cluster, returns the first state.
@@ -42,7 +42,7 @@ pub(crate) fn read_backup(
     storage: &Storage,
     driver: &Driver,
     address: String,
-) -> Result<Option<SavedState>, StartError> {
+) -> Result<Option<Checkpoint>, StartError> {
     let (path, shared) = (|| storage.name.clone(), &driver.shared);
     let io = |error| io_failed(path().as_ref(), error);
     if storage.has_data() {
@@ -67,7 +67,7 @@ pub(crate) fn read_backup(
 pub(crate) async fn initialize(
     member: &Member,
     members: BTreeMap<u64, String>,
-    first_state: Option<SavedState>,
+    first_state: Option<Checkpoint>,
 ) -> io::Result<()> {
     let raft = &member.raft;
     let Some(snapshot) = first_state else {
@@ -98,7 +98,7 @@ pub(crate) async fn initialize(
 }
 
 /// Tries to found the cluster until this member has a log.
-pub(crate) async fn found(member: Arc<Member>, first_state: Option<SavedState>, takes_over: bool) {
+pub(crate) async fn found(member: Arc<Member>, first_state: Option<Checkpoint>, takes_over: bool) {
     let list = member.shared.first_members.get();
     let Some(list) = list.filter(|list| list.keys().next() == Some(&member.shared.id)) else {
         return;

@@ -18,13 +18,13 @@ use crate::member::Member;
 use crate::member::founding::{agree, initialize, links_to_others};
 use crate::member::protocol::Origin;
 use crate::member::protocol::link::Link;
+use crate::storage::checkpoints::Checkpoint;
 use crate::storage::first_state::prepare;
-use crate::storage::saved_states::SavedState;
 
 /// A request whose state is ready. Dropping it removes that state, unless the cluster has begun with it.
 pub(crate) struct Init {
     origin: LogPosition,
-    state: SavedState,
+    state: Checkpoint,
     /// They outlast an attempt, because a slow name server may need longer.
     links: Vec<Link>,
 }

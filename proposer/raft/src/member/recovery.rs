@@ -42,7 +42,7 @@ pub(crate) struct Force {
     pub(crate) listed: BTreeMap<u64, String>,
 }
 
-/// Removes all members but this one. The replica must have the newest saved state.
+/// Removes all members but this one. The replica must have the newest checkpoint.
 ///
 /// # Errors
 /// If the log does not list this member, or the [rule] refuses the force.
@@ -131,7 +131,7 @@ fn continue_alone(
     storage.begin_cluster()
 }
 
-/// Returns the members, and the replica's position after the last log entry. `position` is that of the saved state.
+/// Returns the members, and the replica's position after the last log entry. `position` is that of the checkpoint.
 fn read_to_end(
     storage: &Storage,
     mut position: LogPosition,

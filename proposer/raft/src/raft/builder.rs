@@ -216,7 +216,7 @@ impl<T: Payload> RaftBuilder<T> {
 
     /// Bootstraps the cluster with the state in a backup file, as `store_core::Store::backup` or `Store::save` writes it.
     ///
-    /// The backup becomes the cluster's first saved state, so it does not go through the log. The state gets a new epoch, and its version
+    /// The backup becomes the cluster's first checkpoint, so it does not go through the log. The state gets a new epoch, and its version
     /// leaps. The first member, which has the smallest ID, needs the file, and sends the state to the others. If they are given a backup
     /// too, no cluster is bootstrapped unless it is the same.
     ///

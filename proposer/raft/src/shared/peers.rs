@@ -168,7 +168,7 @@ impl Peers {
         }
     }
 
-    /// Records that this member has a log entry, in its log or in a saved state.
+    /// Records that this member has a log entry, in its log or in a checkpoint.
     pub(crate) fn hold(&self, entry: Option<LogId>) {
         let held = &mut lock(&self.state).held;
         *held = entry.max(*held);

@@ -29,7 +29,7 @@ use crate::simulation::disk::{self, Disk};
 use crate::simulation::leaders::Leaders;
 use crate::simulation::network::{self, Links};
 use crate::simulation::power::Power;
-use crate::storage::saved_states::SavedStates;
+use crate::storage::checkpoints::Checkpoints;
 use crate::{ClusterId, InProcess, MemberId, Raft, RaftOptions, Storage};
 
 /// The time of day, as the time since 1970.
@@ -109,7 +109,7 @@ pub(super) type RegisterStore = Store<Registers>;
 pub(super) struct Node {
     pub(super) id: MemberId,
     pub(super) disk: Disk,
-    states: Arc<SavedStates>,
+    states: Arc<Checkpoints>,
     stored: Arc<Stored>,
     pub(super) process: Option<Process>,
     /// Whether a leader was asked to remove the member, and none has added it since.
@@ -196,7 +196,7 @@ impl Node {
         Self {
             id: MemberId::new(id),
             disk: Disk::new(Random::new(random.number())),
-            states: Arc::new(SavedStates::open(None, None).unwrap()),
+            states: Arc::new(Checkpoints::open(None, None).unwrap()),
             stored: Arc::default(),
             process: None,
             may_be_removed: false,
@@ -365,8 +365,8 @@ impl Node {
         self.states = self.durable_states();
     }
 
-    fn durable_states(&self) -> Arc<SavedStates> {
-        let states = SavedStates::open(None, None).unwrap();
+    fn durable_states(&self) -> Arc<Checkpoints> {
+        let states = Checkpoints::open(None, None).unwrap();
         if let Some(saved) = self.states.newest() {
             states.keep(saved).unwrap();
         }

@@ -1,7 +1,7 @@
 //! Turns the directory of a [`Journal`](proposer_journal::Journal) into that of a cluster's first member, in place.
 //!
 //! A journal numbers its entries as Raft does, but has neither votes nor members. So the state is saved once with the first members, and
-//! the next term follows those of the journal. The journal's saved state and entries are removed afterwards. An interrupted adoption is
+//! the next term follows those of the journal. The journal's checkpoint and entries are removed afterwards. An interrupted adoption is
 //! repeated at the next start; until the vote is saved, a journal can also continue.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Makes the log continue the saved state, at each start. The two are separate files, so a crash can come between their writes.
+//! Makes the log continue the checkpoint, at each start. The two are separate files, so a crash can come between their writes.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use crate::storage::Storage;
 use crate::storage::log_store::entry_id;
 use crate::storage::state_machine::meta;
 
-/// Removes the entries that the saved state has replaced. An interrupted call is completed by the next one.
+/// Removes the entries that the checkpoint has replaced. An interrupted call is completed by the next one.
 pub(crate) fn align_log(storage: &Storage) -> io::Result<()> {
     let Some(saved) = storage.states.newest() else {
         return Ok(());

@@ -1,7 +1,7 @@
 //! Calls the replica: applies committed entries, and reports dropped proposals and changes of leadership.
 //!
 //! # Order
-//! 1. Calls do not overlap. Nearly all come from the member's thread; only saved states, restores, large entries and the first catch-up
+//! 1. Calls do not overlap. Nearly all come from the member's thread; only checkpoints, restores, large entries and the first catch-up
 //!    have another one, because they may take long. The member's thread waits for such a call only to end the member.
 //! 2. The first entry of a term ends all proposals of earlier terms that have not been applied: their place in the log is taken.
 //!    Only then does the replica learn who leads.
@@ -377,7 +377,7 @@ impl Driver {
         self.give_up(&AbortReason::NotLeader { leader: None });
         let own = || Ok(self.replica.log_position());
         match from.map_or_else(own, |from| self.replica.restore(from)) {
-            // A saved state may have transactions after its last entry. So the replica may be ahead of this state already, and then skips
+            // A checkpoint may have transactions after its last entry. So the replica may be ahead of this state already, and then skips
             // what it has. Transactions of an earlier term cannot follow that entry: they would belong to another history.
             Err(RestoreError::Older { saved, committed })
                 if saved < committed && calls.accepted.term >= term => {}

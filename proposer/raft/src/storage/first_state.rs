@@ -1,4 +1,4 @@
-//! The first saved state of a cluster that does not begin empty. This module makes it from a backup, and `adoption.rs` from a journal.
+//! The first checkpoint of a cluster that does not begin empty. This module makes it from a backup, and `adoption.rs` from a journal.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,7 +11,7 @@ use proposer::{FirstState, Key, StartError};
 use crate::base::codec::Encode;
 use crate::base::types::{LogId, Membership, SnapshotMeta, StoredMembership};
 use crate::storage::Storage;
-use crate::storage::saved_states::SavedState;
+use crate::storage::checkpoints::Checkpoint;
 
 /// A backup from which to found a cluster.
 pub(crate) struct BackupFile {
@@ -37,7 +37,7 @@ pub(crate) fn prepare(
     storage: &Storage,
     state: &FirstState,
     members: BTreeMap<u64, String>,
-) -> io::Result<SavedState> {
+) -> io::Result<Checkpoint> {
     let first = LogId::new_term_index(state.passed_term().get(), 0);
     let description = describe(first, members)?;
     storage.states.write(0, &description, |out| state.save(out))

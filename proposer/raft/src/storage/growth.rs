@@ -7,12 +7,12 @@ use proposer::internal::DiskBudget;
 use tokio::sync::Notify;
 
 use crate::base::sync::lock;
+use crate::storage::checkpoints::Checkpoints;
 use crate::storage::driver::Driver;
-use crate::storage::saved_states::SavedStates;
 
 pub(crate) struct Growth {
     driver: Arc<Driver>,
-    states: Arc<SavedStates>,
+    states: Arc<Checkpoints>,
     budget: Mutex<DiskBudget>,
     /// Encoded size of the entries that were applied since the last save began.
     unsaved_bytes: AtomicU64,
@@ -21,7 +21,7 @@ pub(crate) struct Growth {
 }
 
 impl Growth {
-    pub(crate) fn new(driver: Arc<Driver>, states: Arc<SavedStates>) -> Self {
+    pub(crate) fn new(driver: Arc<Driver>, states: Arc<Checkpoints>) -> Self {
         let options = &driver.shared.options;
         let budget = DiskBudget::new(options.compact_after_bytes, options.entries_kept);
         Self {

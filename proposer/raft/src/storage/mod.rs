@@ -1,7 +1,8 @@
-//! Where a member keeps its log and its saved states.
+//! Where a member keeps its log and its checkpoints.
 
 pub(crate) mod adoption;
 pub(crate) mod alignment;
+pub(crate) mod checkpoints;
 pub(crate) mod driver;
 pub(crate) mod first_state;
 pub(crate) mod growth;
@@ -10,7 +11,6 @@ pub(crate) mod log_store;
 mod members;
 pub(crate) mod owner;
 pub(crate) mod replay;
-pub(crate) mod saved_states;
 pub(crate) mod state_machine;
 pub(crate) mod stopped;
 
@@ -31,16 +31,16 @@ use proposer_journal::internal::{
 use crate::base::cluster_id::ClusterId;
 use crate::shared::intake::DiskState;
 use crate::shared::stored_positions::Stored;
+use crate::storage::checkpoints::Checkpoints;
 use crate::storage::log::{Log, MemoryLog};
 use crate::storage::owner::Owner;
-use crate::storage::saved_states::SavedStates;
 
-/// The subdirectory for saved states.
+/// The subdirectory for checkpoints.
 const STATES: &str = "states";
 /// The file that says what each member has stored.
 const STORED: &str = "stored";
 
-/// The log and the saved states of one member. Clones have the same content.
+/// The log and the checkpoints of one member. Clones have the same content.
 ///
 /// A storage belongs to the process that has opened it. A forked child cannot start a member on it.
 #[derive(Clone)]
@@ -50,7 +50,7 @@ pub struct Storage {
     pub(crate) disk: Option<Arc<RaftLog>>,
     /// The keys of its directory, if it is on disk.
     pub(crate) vault: Option<Arc<Vault>>,
-    pub(crate) states: Arc<SavedStates>,
+    pub(crate) states: Arc<Checkpoints>,
     pub(crate) stored: Arc<Stored>,
     pub(crate) owner: Arc<Owner>,
     /// For error messages.
@@ -71,7 +71,7 @@ impl Storage {
         Self::open_with(dir.as_ref(), None)
     }
 
-    /// Like [`open`](Self::open), but encrypts the log and the saved states. Converts a plain directory. Each member may have its own key.
+    /// Like [`open`](Self::open), but encrypts the log and the checkpoints. Converts a plain directory. Each member may have its own key.
     ///
     /// # Errors
     /// Also [`StartError::WrongKey`].
@@ -87,7 +87,7 @@ impl Storage {
     #[doc(hidden)]
     #[must_use]
     pub fn has_files_in(dir: &Path) -> bool {
-        dir.join(STORED).exists() || dir.join(STATES).join(saved_states::NAME).exists()
+        dir.join(STORED).exists() || dir.join(STATES).join(checkpoints::NAME).exists()
     }
 
     #[doc(hidden)]
@@ -106,9 +106,9 @@ impl Storage {
         if !states.is_dir() {
             create_dir(&states).map_err(failed(&states))?;
         }
-        let file = states.join(saved_states::NAME);
+        let file = states.join(checkpoints::NAME);
         let owner = Owner::open(states.clone()).map_err(failed(&states))?;
-        let saved = SavedStates::open(Some(states), Some(Arc::clone(&log)));
+        let saved = Checkpoints::open(Some(states), Some(Arc::clone(&log)));
         let saved = saved.map_err(failed(&file)).map_err(advise)?;
         check_complete(&log, &saved, &file)?;
         saved.set_key(vault.key().as_ref()).map_err(failed(dir))?;
@@ -136,7 +136,7 @@ impl Storage {
             log: Arc::new(MemoryLog::default()),
             disk: None,
             vault: None,
-            states: Arc::new(SavedStates::open(None, None)?),
+            states: Arc::new(Checkpoints::open(None, None)?),
             stored: Arc::default(),
             owner: Arc::default(),
             name: "the storage in memory".to_owned(),
@@ -150,7 +150,7 @@ impl Storage {
         self.log.last().is_none()
     }
 
-    /// Whether it has a log, or the saved state with which one is about to begin.
+    /// Whether it has a log, or the checkpoint with which one is about to begin.
     pub(crate) fn has_data(&self) -> bool {
         !self.is_empty() || self.states.newest().is_some()
     }
@@ -227,14 +227,14 @@ fn for_journal(mut error: StartError) -> StartError {
     error
 }
 
-/// Checks that the log and the saved state in `file` fit together. Openraft would take a missing state for an empty one.
-fn check_complete(log: &RaftLog, saved: &SavedStates, file: &Path) -> Result<(), StartError> {
+/// Checks that the log and the checkpoint in `file` fit together. Openraft would take a missing state for an empty one.
+fn check_complete(log: &RaftLog, saved: &Checkpoints, file: &Path) -> Result<(), StartError> {
     let saved = saved.newest().map(|saved| saved.last_index());
     let dir = log.vault().dir();
     if log.vote().is_none() {
-        // The log is new, or that of a journal, which checks its own saved state.
+        // The log is new, or that of a journal, which checks its own checkpoint.
         if saved.is_some() && log.last().is_none() {
-            let what = "it has the saved state of a member, but its log is missing";
+            let what = "it has the checkpoint of a member, but its log is missing";
             return Err(damaged(dir.display(), what));
         }
         return Ok(());
@@ -246,7 +246,7 @@ fn check_complete(log: &RaftLog, saved: &SavedStates, file: &Path) -> Result<(),
         );
         return Err(damaged(file.display(), what));
     }
-    // Only the saved state has the members of a cluster that began as a journal.
+    // Only the checkpoint has the members of a cluster that began as a journal.
     let first = log.read_shared(0..u64::MAX, 1).map_err(failed(dir))?;
     let mut kinds = first.iter().map(|entry| entry.kind);
     if saved.is_none() && kinds.any(|kind| matches!(kind, EntryKind::Transaction { .. })) {

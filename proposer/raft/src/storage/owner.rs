@@ -1,7 +1,7 @@
 //! Which member a storage belongs to. Under another ID, its votes and acknowledgements would count twice.
 //!
 //! On disk, the record is an empty file whose name contains the ID. So it is never torn, needs no key, and fits on a full disk. It lies
-//! beside the saved states, so that it is moved and deleted with them.
+//! beside the checkpoints, so that it is moved and deleted with them.
 
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};

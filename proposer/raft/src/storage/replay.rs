@@ -14,7 +14,7 @@ use crate::storage::state_machine::StateMachine;
 /// Encoded size of the entries that are read at once.
 pub(super) const READ_BYTES: usize = 16 << 20;
 
-/// Applies the entries after the saved state that are known to be committed. If some are missing, it leaves the error to openraft.
+/// Applies the entries after the checkpoint that are known to be committed. If some are missing, it leaves the error to openraft.
 pub(crate) fn replay(machine: &mut StateMachine, driver: &Driver, log: &dyn Log) -> io::Result<()> {
     let committed = log.committed().map(|noted| Decoder(&noted).log_id());
     let Some(committed) = committed.transpose()?.flatten() else {

@@ -1,4 +1,4 @@
-//! Gives openraft its state machine: the replica, behind the driver, and its saved states.
+//! Gives openraft its state machine: the replica, behind the driver, and its checkpoints.
 
 use std::io;
 use std::mem::take;
@@ -16,9 +16,9 @@ use crate::base::blocking::{aside, blocking, with_descriptors};
 use crate::base::codec::{Decoder, Encode};
 use crate::base::large::is_large;
 use crate::base::types::{Entry, LogId, SnapshotMeta, StoredMembership, Types};
+use crate::storage::checkpoints::{Checkpoint, Checkpoints};
 use crate::storage::driver::Driver;
 use crate::storage::growth::Growth;
-use crate::storage::saved_states::{SavedState, SavedStates};
 
 /// Pause before another attempt to save the state.
 const SAVE_PAUSE: Duration = Duration::from_secs(1);
@@ -28,7 +28,7 @@ const PIECE_BYTES: usize = 128 << 10;
 
 pub(crate) struct StateMachine {
     driver: Arc<Driver>,
-    states: Arc<SavedStates>,
+    states: Arc<Checkpoints>,
     growth: Arc<Growth>,
     applied: Option<LogId>,
     membership: StoredMembership,
@@ -37,13 +37,13 @@ pub(crate) struct StateMachine {
 }
 
 impl StateMachine {
-    /// Restores the newest saved state, unless the replica has it already.
+    /// Restores the newest checkpoint, unless the replica has it already.
     ///
     /// # Errors
     /// If the replica rejects it.
     pub(crate) fn open(
         driver: Arc<Driver>,
-        states: Arc<SavedStates>,
+        states: Arc<Checkpoints>,
         growth: Arc<Growth>,
         is_loaded: bool,
     ) -> Result<Self, RestoreError> {
@@ -73,7 +73,7 @@ impl StateMachine {
     /// also those to heartbeats and votes.
     ///
     /// The state is committed. So if it is never installed, the replica is only ahead of the log, and skips what it has.
-    pub(crate) async fn load_ahead(&mut self, state: SavedState, last: Option<LogId>) {
+    pub(crate) async fn load_ahead(&mut self, state: Checkpoint, last: Option<LogId>) {
         let Some(last) = last.filter(|last| self.applied < Some(*last)) else {
             return;
         };
@@ -160,8 +160,8 @@ fn group_bytes(entry: &Entry) -> usize {
     }
 }
 
-/// Returns the last log entry in a saved state, and the members at that point.
-pub(crate) fn meta(state: &SavedState) -> io::Result<SnapshotMeta> {
+/// Returns the last log entry in a checkpoint, and the members at that point.
+pub(crate) fn meta(state: &Checkpoint) -> io::Result<SnapshotMeta> {
     let mut from = Decoder(state.description());
     let meta = from.snapshot_meta()?;
     from.end()?;
@@ -170,13 +170,13 @@ pub(crate) fn meta(state: &SavedState) -> io::Result<SnapshotMeta> {
 
 fn restore(
     driver: &Driver,
-    state: Option<&SavedState>,
+    state: Option<&Checkpoint>,
     meta: &SnapshotMeta,
 ) -> Result<(), RestoreError> {
     driver.shared.peers.hold(meta.last_log_id);
     driver.shared.note_committed(&meta.last_membership);
     let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
-    let mut from = state.map(SavedState::state);
+    let mut from = state.map(Checkpoint::state);
     driver.restore(
         from.as_mut().map(|from| from as &mut dyn io::Read),
         Term::new(term),
@@ -186,7 +186,7 @@ fn restore(
 }
 
 impl RaftStateMachine<Types> for StateMachine {
-    type SnapshotData = SavedState;
+    type SnapshotData = Checkpoint;
     type SnapshotBuilder = Saver;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
@@ -244,7 +244,7 @@ impl RaftStateMachine<Types> for StateMachine {
     async fn install_snapshot(
         &mut self,
         meta: &SnapshotMeta,
-        snapshot: SavedState,
+        snapshot: Checkpoint,
     ) -> io::Result<()> {
         let (driver, states) = (Arc::clone(&self.driver), Arc::clone(&self.states));
         let is_loaded = self
@@ -264,7 +264,7 @@ impl RaftStateMachine<Types> for StateMachine {
 
     async fn get_current_snapshot(
         &mut self,
-    ) -> io::Result<Option<openraft::type_config::alias::SnapshotOf<Types, SavedState>>> {
+    ) -> io::Result<Option<openraft::type_config::alias::SnapshotOf<Types, Checkpoint>>> {
         let Some(snapshot) = self.states.newest() else {
             return Ok(None);
         };
@@ -276,16 +276,16 @@ impl RaftStateMachine<Types> for StateMachine {
 /// Saves the state while the replica goes on.
 pub(crate) struct Saver {
     driver: Arc<Driver>,
-    states: Arc<SavedStates>,
+    states: Arc<Checkpoints>,
     meta: SnapshotMeta,
 }
 
 impl RaftSnapshotBuilder<Types> for Saver {
-    type SnapshotData = SavedState;
+    type SnapshotData = Checkpoint;
 
     async fn build_snapshot(
         &mut self,
-    ) -> io::Result<openraft::type_config::alias::SnapshotOf<Types, SavedState>> {
+    ) -> io::Result<openraft::type_config::alias::SnapshotOf<Types, Checkpoint>> {
         let mut description = Vec::new();
         description.snapshot_meta(&self.meta);
         let description: Arc<[u8]> = description.into();

@@ -13,8 +13,8 @@ use proposer_journal::internal::{
 
 use crate::base::codec::{Decoder, EncodedPayload, decode_content, malformed};
 use crate::storage::STATES;
+use crate::storage::checkpoints::{Checkpoint, NAME};
 use crate::storage::replay::{READ_BYTES, advance};
-use crate::storage::saved_states::{NAME, SavedState};
 use crate::storage::state_machine::meta;
 
 /// Replays a member's log until it has reached `last`. Returns the version at which the replay has begun, and the number of entries with
@@ -45,7 +45,7 @@ pub fn replay_stopped(
     }
     let mut next = 0;
     if file.exists() {
-        let saved = File::open(&file).and_then(|file| SavedState::read(file, &dir.vault().mode()));
+        let saved = File::open(&file).and_then(|file| Checkpoint::read(file, &dir.vault().mode()));
         let saved = saved.map_err(failed(&file)).map_err(advise)?;
         let restored = replica.restore(&mut saved.state());
         replay.accepted = restored.map_err(|source| StartError::Restore {

@@ -140,7 +140,7 @@ impl Updates {
     }
 }
 
-/// Returns 75 characters that look random. Our object then takes about 240 bytes in a saved state.
+/// Returns 75 characters that look random. Our object then takes about 240 bytes in a checkpoint.
 fn note(number: usize) -> String {
     (0..3).map(|part| id(number * 3 + part)).collect()
 }

@@ -217,7 +217,7 @@ fn damage_each_file(seed: u64, key: Option<Key>) {
     }
 }
 
-/// One flipped bit in a file that the saved state covers made the advice discard all later writes. The advised cut reused versions.
+/// One flipped bit in a file that the checkpoint covers made the advice discard all later writes. The advised cut reused versions.
 #[test]
 fn the_advice_loses_no_intact_write_and_reuses_no_version() {
     for_each_seed(COMMAND, 1, |seed| damage_each_file(seed, None));
@@ -358,7 +358,7 @@ fn starts_from_one_source_differ_soon_after_a_leap() {
 }
 
 #[test]
-fn check_names_a_damaged_saved_state_that_the_log_replaces() {
+fn check_names_a_damaged_checkpoint_that_the_log_replaces() {
     let site = Site::new();
     fill(&site.journal());
     let state = site.path("data/state-00000000000000000002");
@@ -441,9 +441,9 @@ fn a_backup_is_salvaged_if_nothing_is_left_of_the_log() {
     }
 }
 
-/// `export` advised to go back to the saved state.
+/// `export` advised to go back to the checkpoint.
 #[test]
-fn a_member_is_exported_despite_damage_before_its_saved_state() {
+fn a_member_is_exported_despite_damage_before_its_checkpoint() {
     let site = Site::new();
     let dir = site.path("data");
     let cluster = TestCluster::start_with(1, move |_, it| it.dir(&dir), Store::<Tables>::new);

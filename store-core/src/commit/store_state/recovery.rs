@@ -1,4 +1,4 @@
-//! Recovers a state: from a saved state, from a backup, or by replaying the log.
+//! Recovers a state: from a checkpoint, from a backup, or by replaying the log.
 
 use std::sync::Arc;
 

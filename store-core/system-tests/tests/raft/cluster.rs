@@ -177,7 +177,7 @@ fn members_come_back_with_their_directories() {
 }
 
 #[test]
-fn a_follower_that_is_far_behind_gets_a_saved_state() {
+fn a_follower_that_is_far_behind_gets_a_checkpoint() {
     let mut options = RaftOptions::default();
     (options.compact_after_bytes, options.entries_kept) = (CompactionLimit::Fixed(2_000), 2);
     let cluster = in_memory(2, options);
@@ -317,7 +317,7 @@ fn changes_of_the_membership_keep_the_quorum() {
 fn a_single_node_becomes_the_first_member_in_place() {
     let dir = tempfile::tempdir().unwrap();
     for _ in 0..2 {
-        // The second time, most of the log is in the journal's saved state.
+        // The second time, most of the log is in the journal's checkpoint.
         let journal =
             Arc::new(Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap());
         let store = Store::<Jobs>::new(Arc::clone(&journal)).unwrap();
@@ -351,7 +351,7 @@ fn a_single_node_becomes_the_first_member_in_place() {
     let mut entries = dir.path().read_dir().unwrap();
     assert!(
         !entries.any(is_of_journal),
-        "the journal's saved state is gone"
+        "the journal's checkpoint is gone"
     );
     let cluster = start();
     cluster.join(TWO);

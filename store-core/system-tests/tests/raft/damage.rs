@@ -1,6 +1,6 @@
 //! Whatever is damaged in the directory of a member, it either runs with its whole state, or gives the one safe advice.
 //!
-//! Only damage of a plain log did. Other errors had no advice, or that for a single node, and a missing saved state went unnoticed.
+//! Only damage of a plain log did. Other errors had no advice, or that for a single node, and a missing checkpoint went unnoticed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -56,7 +56,7 @@ impl Damage {
     }
 }
 
-/// Flips a bit after the head of a saved state, which a running member does not read again.
+/// Flips a bit after the head of a checkpoint, which a running member does not read again.
 fn flip_in_content(file: &Path) {
     let mut bytes = fs::read(file).unwrap();
     *bytes.iter_mut().nth_back(40).unwrap() ^= 1;
@@ -172,7 +172,7 @@ fn all_damage_at_the_start_gives_the_advice_or_does_no_harm() {
             check(format!("{folder} is missing"), remove);
         }
         if whole.join("states/state").exists() {
-            check("only the saved state is left".to_owned(), &mut || {
+            check("only the checkpoint is left".to_owned(), &mut || {
                 fs::remove_dir_all(dir.join("log")).unwrap();
                 for file in ["log-end", "reserve", "stored"] {
                     let _ = fs::remove_file(dir.join(file));
@@ -230,7 +230,7 @@ fn a_leader_that_cannot_read_its_log_for_a_follower_gives_the_advice() {
 
 /// It sent the damaged file again and again, without a word.
 #[test]
-fn a_leader_replaces_a_damaged_saved_state_that_a_follower_needs() {
+fn a_leader_replaces_a_damaged_checkpoint_that_a_follower_needs() {
     for key in [None, Some(Key::from([7; 32]))] {
         let dir = tempfile::tempdir().unwrap();
         record(dir.path(), key.as_ref(), false, true);

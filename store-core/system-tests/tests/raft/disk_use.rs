@@ -18,7 +18,7 @@ use crate::support::{files_in, until};
 
 const KIB: u64 = 1 << 10;
 const COMPACT_AFTER_BYTES: u64 = 256 * KIB;
-/// Allows 256 KiB of log before the saved state.
+/// Allows 256 KiB of log before the checkpoint.
 const ENTRIES_KEPT: u64 = 32;
 const PAGES: u64 = 12;
 const STEPS: usize = 12;
@@ -149,7 +149,7 @@ impl Machines {
         })
     }
 
-    /// Waits until all running machines have a version, and returns the saved state.
+    /// Waits until all running machines have a version, and returns the checkpoint.
     fn save_at(&self, version: Version) -> Vec<u8> {
         until("the newest version", || {
             let has_it = |store: &Store<Book>| store.view().version() >= version;
@@ -272,7 +272,7 @@ fn a_follower_that_is_a_little_behind_gets_the_log_although_the_state_was_saved(
         let last = (0..4).map(|_| machines.set(0, Some(13_000))).max().unwrap();
         machines.network.reconnect(&address);
         machines.save_at(last);
-        member.changes_between(first, last).expect("no saved state");
+        member.changes_between(first, last).expect("no checkpoint");
     }
     assert!((0..3).all(|place| machines.path(place).join("states/state").exists()));
 }

@@ -184,7 +184,7 @@ impl Program<'_> {
         }
     }
 
-    /// Leaves the leader with entries that the next one replaces, by its log or by a saved state.
+    /// Leaves the leader with entries that the next one replaces, by its log or by a checkpoint.
     fn depose(&mut self, is_compacted: bool) {
         let leader = self.cluster.leader();
         self.cluster.cut_off(leader.id);

@@ -16,7 +16,7 @@ use tokio::io::AsyncReadExt as _;
 #[test]
 fn one_member_continues_alone_and_others_join_it() {
     let dir = tempfile::tempdir().unwrap();
-    // Each state is saved, so the second time, the members are in the saved state only.
+    // Each state is saved, so the second time, the members are in the checkpoint only.
     let options = RaftOptions {
         compact_after_bytes: CompactionLimit::Fixed(1),
         entries_kept: 0,
@@ -125,7 +125,7 @@ fn a_member_continues_after_an_interrupted_installation() {
     for round in 0..2 {
         let before = std::fs::metadata(&saved).unwrap().ino();
         let mut number = 0;
-        until("another saved state", || {
+        until("another checkpoint", || {
             number += 1;
             cluster.create(&format!("{round}-{number}"));
             (std::fs::metadata(&saved).unwrap().ino() != before).then_some(())

@@ -101,10 +101,10 @@ fn a_cluster_commits_and_reads_while_all_its_saves_hang() {
     }
 }
 
-/// The leader saved again during the transfer and purged its log, so the new member needed one saved state after another.
+/// The leader saved again during the transfer and purged its log, so the new member needed one checkpoint after another.
 #[test]
 #[ignore = "waits for timeouts: cargo xtask ci ignored"]
-fn a_member_catches_up_with_one_saved_state_although_the_leader_saves_meanwhile() {
+fn a_member_catches_up_with_one_checkpoint_although_the_leader_saves_meanwhile() {
     let dir = tempfile::tempdir().unwrap();
     let options = RaftOptions {
         compact_after_bytes: CompactionLimit::Fixed(100_000),
@@ -129,7 +129,7 @@ fn a_member_catches_up_with_one_saved_state_although_the_leader_saves_meanwhile(
         (new.store.view().version() >= last).then_some(())
     });
     let from_the_log = new.raft.changes_between(first, last);
-    from_the_log.expect("no second saved state");
+    from_the_log.expect("no second checkpoint");
 }
 
 /// A replica that claims a large state, but only counts its saves.

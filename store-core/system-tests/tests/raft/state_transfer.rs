@@ -1,4 +1,4 @@
-//! A member that misses too much of the log gets a saved state.
+//! A member that misses too much of the log gets a checkpoint.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ fn a_state_is_sent_at_a_limited_rate_and_continues_after_a_broken_connection() {
         let id = recorder.submit(&one, Blob::new(seed, STATE_BYTES / 4));
         assert_eq!(recorder.wait(id.unwrap()), End::Applied);
     }
-    // The only saved state. A later one, of either member, would be another file.
+    // The only checkpoint. A later one, of either member, would be another file.
     one.compact_now().wait().unwrap();
 
     let (id, transport) = (MemberId::new(2), network.member("two"));

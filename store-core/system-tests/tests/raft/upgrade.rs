@@ -161,7 +161,7 @@ fn a_member_with_a_new_unique_index_stops_at_a_duplicate_until_it_is_gone() {
 
 /// A new member stopped at a duplicate that was repaired before the index was added.
 #[test]
-fn a_new_member_passes_a_repaired_duplicate_in_the_log_or_in_a_saved_state() {
+fn a_new_member_passes_a_repaired_duplicate_in_the_log_or_in_a_checkpoint() {
     for is_saved in [false, true] {
         let mut cluster = Cluster::of::<First>();
         for job in ["dig", "saw"] {

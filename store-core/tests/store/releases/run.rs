@@ -20,17 +20,17 @@ pub(crate) fn open<S: Schema>(dir: &Path) -> Result<Durable<S>, StartError> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Found {
     Log,
-    SavedState,
+    Checkpoint,
 }
 
 impl Found {
-    pub(crate) const BOTH: [Self; 2] = [Self::Log, Self::SavedState];
+    pub(crate) const BOTH: [Self; 2] = [Self::Log, Self::Checkpoint];
 
     /// Lets a program save the state, if the next one should find that.
     pub(crate) fn prepare<S: Schema>(self, dir: &Path) {
         match self {
             Self::Log => {}
-            Self::SavedState => compact::<S>(dir),
+            Self::Checkpoint => compact::<S>(dir),
         }
     }
 }
@@ -87,7 +87,7 @@ fn expect<S: Schema, O: Kind<S> + Clone>(dir: &Path, expected: Expected, what: &
     }
 }
 
-/// Returns the log and the saved states.
+/// Returns the log and the checkpoints.
 fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let lists = [dir.to_owned(), dir.join("log")].map(|dir| dir.read_dir().unwrap());
     let paths = lists

@@ -35,7 +35,7 @@ pub(crate) struct State {
     /// For each version, the index of its entry. Only entries that continue the accepted sequence have one.
     pub(crate) accepted: Vec<usize>,
     position: LogPosition,
-    /// Entries before this index are compacted. The saved state replaces them.
+    /// Entries before this index are compacted. The checkpoint replaces them.
     pub(crate) floor: usize,
     pub(crate) saved: Option<Saved>,
     term: Term,
@@ -81,7 +81,7 @@ pub(crate) struct Member {
     next: u64,
     pub(crate) slowness: u64,
     pub(crate) saved: Option<Saved>,
-    /// Versions that its replicas reached by installing a saved state.
+    /// Versions that its replicas reached by installing a checkpoint.
     pub(crate) installed: Vec<Version>,
 }
 
@@ -224,7 +224,7 @@ impl Log {
     pub(crate) fn apply(&self, at: usize, entries: usize) {
         let mut left = entries;
         loop {
-            self.catch_up_by_saved_state(at);
+            self.catch_up_by_checkpoint(at);
             let replica = self.state().members[at].driven();
             let mut last = None;
             let mut group = iter::from_fn(|| {
@@ -275,19 +275,16 @@ impl Log {
         Some(next)
     }
 
-    /// Installs the saved state on a member that needs compacted entries.
-    fn catch_up_by_saved_state(&self, at: usize) {
+    /// Installs the checkpoint on a member that needs compacted entries.
+    fn catch_up_by_checkpoint(&self, at: usize) {
         let state = self.state();
         if state.members[at].applied >= state.floor {
             return;
         }
         let replica = state.members[at].driven();
-        let saved = state
-            .saved
-            .clone()
-            .expect("compaction leaves a saved state");
+        let saved = state.saved.clone().expect("compaction leaves a checkpoint");
         drop(state);
-        // Nobody can tell which of the member's own proposals the saved state contains.
+        // Nobody can tell which of the member's own proposals the checkpoint contains.
         self.give_up(at, false);
         let before = replica.log_position().version;
         match replica.restore(&mut saved.bytes.as_slice()) {

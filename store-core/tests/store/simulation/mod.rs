@@ -1,6 +1,6 @@
 //! Simulation of stores on a replicated log: one thread, virtual time, and replayable random choices.
 //!
-//! Members gain and lose leadership with proposals in flight; they lag, crash, restart and install saved states. Clients
+//! Members gain and lose leadership with proposals in flight; they lag, crash, restart and install checkpoints. Clients
 //! call the member that they believe is the leader. Watchers start, fall behind, and resume on any member. At every step
 //! and at the end, the simulation compares the stores with the log:
 //!

@@ -180,7 +180,7 @@ impl Watcher {
             .contains(&version)
         {
             self.note(&format!(
-                "receives {version} as a merged batch, without a saved state"
+                "receives {version} as a merged batch, without a checkpoint"
             ));
         } else if let Some(event) = batch.iter().find(|event| !self.scope.sees(event)) {
             self.note(&format!("receives {event:?}, which does not match"));

@@ -41,7 +41,7 @@ pub(crate) struct World {
     watchers: Vec<Watcher>,
     /// One for each member.
     stalled: [Stalled; MEMBERS],
-    /// A saved state that was stored elsewhere, with the digest of its content.
+    /// A checkpoint that was stored elsewhere, with the digest of its content.
     backup: Option<(Vec<u8>, u64, Epoch)>,
     restores: Vec<(Version, u64)>,
     batches: Vec<Batch>,

@@ -1,7 +1,7 @@
 //! Decodes tasks so that they share equal parts.
 //!
 //! The spec, the service's annotations, the networks and other parts that tasks get from their service are decoded by
-//! pools. So tasks that are decoded from the log or a saved state use one copy of each part, like tasks that an
+//! pools. So tasks that are decoded from the log or a checkpoint use one copy of each part, like tasks that an
 //! orchestrator creates from a service.
 
 use prost::encoding::{DecodeContext, decode_key};

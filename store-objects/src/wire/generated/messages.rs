@@ -1131,7 +1131,7 @@ pub struct DispatcherConfig {
 /// Tuning of consensus.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RaftConfig {
-    /// Log entries between two saved states.
+    /// Log entries between two checkpoints.
     #[prost(uint64, tag = "1")]
     pub snapshot_interval: u64,
     #[prost(uint64, tag = "2")]

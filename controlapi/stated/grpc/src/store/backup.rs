@@ -1,4 +1,4 @@
-//! The `statehouse.v1.Backup` service: checks a saved state without restoring it.
+//! The `statehouse.v1.Backup` service: checks a backup without restoring it.
 //!
 //! It is a service of its own, because a server that ignored an option of `Restore` would replace the state.
 

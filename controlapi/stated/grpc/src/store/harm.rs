@@ -1,7 +1,7 @@
-//! Says what stops and what starts when a saved state replaces the current one. A restore and its dry run give the same warnings.
+//! Says what stops and what starts when a backup replaces the current one. A restore and its dry run give the same warnings.
 //!
 //! Engines stop every task that the state does not give them, and a certificate is valid if the state's root has signed it and the state
-//! does not revoke it. So all warnings follow from comparing the two states. The saved state has already got the present access, if it is
+//! does not revoke it. So all warnings follow from comparing the two states. The backup has already got the present access, if it is
 //! of the same cluster.
 
 use std::collections::BTreeSet;
@@ -127,7 +127,7 @@ impl<'a> Harm<'a> {
         }
     }
 
-    /// Returns the current objects of a kind, each with its version in the saved state.
+    /// Returns the current objects of a kind, each with its version in the backup.
     fn pairs<O>(&self) -> impl Iterator<Item = (&'a O, Option<&'a O>)> + use<'a, O>
     where
         O: Kind<Orchestration> + Object<Key = Id<O>>,
@@ -143,7 +143,7 @@ impl<'a> Harm<'a> {
             if is_engine(node) {
                 engines.extend(saved.is_none().then(|| name(node)));
             } else if is_manager_process(node) {
-                // A manager that the saved state does not know gets its node again.
+                // A manager that the backup does not know gets its node again.
                 let is_out =
                     saved.map_or_else(|| is_revoked(self.saved, &node.id), is_to_be_worker);
                 demoted.extend((is_out && !is_to_be_worker(node)).then(|| name(node)));

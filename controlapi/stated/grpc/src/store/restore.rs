@@ -20,7 +20,7 @@ use tonic::{Request, Response, Streaming};
 use super::harm;
 use crate::term::Validity;
 
-/// Restores a saved state once all parts have arrived.
+/// Restores a backup once all parts have arrived.
 pub(super) async fn restore(
     store: Store<Orchestration>,
     request: Request<Streaming<RestoreRequest>>,
@@ -39,7 +39,7 @@ pub(super) async fn restore(
                 "the state was restored as version {version}, but lacks the objects of a cluster; restore it again: {error}"
             )));
         }
-        tracing::info!(%version, "restored a saved state");
+        tracing::info!(%version, "restored a backup");
         let mut response = Response::new(RestoreResponse {
             version: version.get(),
         });
@@ -51,7 +51,7 @@ pub(super) async fn restore(
     .await?
 }
 
-/// Returns the function that gives a saved state the present access. It leaves its warnings in `warnings`.
+/// Returns the function that gives a backup the present access. It leaves its warnings in `warnings`.
 pub(super) fn amend(
     warnings: &Cell<Vec<String>>,
 ) -> impl Fn(&WriteTx<'_, Orchestration>, &mut WriteTx<'_, Orchestration>) -> Result<(), String> {
@@ -109,7 +109,7 @@ pub(super) fn too_large(size: usize, max: usize) -> Refusal {
         .into()
 }
 
-/// The end of a saved state, which fails if the term of the request is over. The store reads it last, right before its transaction.
+/// The end of a backup, which fails if the term of the request is over. The store reads it last, right before its transaction.
 struct EndInTerm(Option<Validity>);
 
 impl Read for EndInTerm {
@@ -161,7 +161,7 @@ mod tests {
     use crate::term::tests::leading;
 
     #[test]
-    fn a_saved_state_that_arrives_across_an_election_is_not_restored() {
+    fn a_checkpoint_that_arrives_across_an_election_is_not_restored() {
         let ((store, elect), mut saved) = (leading(), Vec::new());
         store.save(&mut saved).unwrap();
         let arrive = || Read::chain(&*saved, EndInTerm(Validity::at_arrival(&store, None)));

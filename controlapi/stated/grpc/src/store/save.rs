@@ -16,7 +16,7 @@ use crate::streams::{Messages, Sender, channel};
 /// Maximum size of a part in bytes. Clients accept messages of up to 4 MiB by default.
 const PART_BYTES: usize = 1 << 20;
 
-/// Returns the saved state. If the client stops reading, saving waits; if it disconnects, saving ends.
+/// Returns the backup. If the client stops reading, saving waits; if it disconnects, saving ends.
 pub(super) fn save(store: Store<Orchestration>) -> Response<Messages<SaveResponse>> {
     let (sender, messages) = channel();
     spawn_blocking(move || {

@@ -88,7 +88,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
             log.unwrap().save_cluster(7).unwrap();
             run_alone(state);
         },
-        // A failed start: the saved state is missing, and the log does not reach back far enough.
+        // A failed start: the checkpoint is missing, and the log does not reach back far enough.
         |state| {
             save_and_lose_log(state);
             run_alone(state);
@@ -100,7 +100,7 @@ async fn data_of_release_0_1_0_reaches_a_second_member() {
             fs::rename(away, saved).unwrap();
             run_alone(state);
         },
-        // A log that begins at a saved state.
+        // A log that begins at a checkpoint.
         |state| {
             save_and_lose_log(state);
             let error = Storage::open(state).unwrap_err();

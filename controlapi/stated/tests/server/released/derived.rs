@@ -1,4 +1,4 @@
-//! Tables of `#[derive(Object)]`: in a journal, in the log of a member, and as a saved state.
+//! Tables of `#[derive(Object)]`: in a journal, in the log of a member, and as a checkpoint.
 //!
 //! Each directory has a compacted state, and a log that continues it.
 

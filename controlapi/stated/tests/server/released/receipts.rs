@@ -1,4 +1,4 @@
-//! Receipts of commands, in the directory of an encrypted member: one in its saved state, and two in the log that continues it.
+//! Receipts of commands, in the directory of an encrypted member: one in its checkpoint, and two in the log that continues it.
 
 use std::path::Path;
 

@@ -151,7 +151,7 @@ async fn a_single_server_continues_alone_or_as_a_manager() {
 }
 
 #[tokio::test]
-async fn a_saved_state_is_restored() {
+async fn a_checkpoint_is_restored() {
     for fixture in fixtures("single") {
         let saved = fs::read(fixture.join("saved")).unwrap();
         let state = restored(&saved);

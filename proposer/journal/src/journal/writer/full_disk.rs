@@ -8,7 +8,7 @@
 //! 3. If a transaction still does not fit, the writer drops it and all that were built on it. The journal then rejects
 //!    transactions that grow the state, until another one is committed or the next check finds free space.
 //!
-//! Invariant: transactions that grow the state are written only while space for the next saved state is reserved, or if the file
+//! Invariant: transactions that grow the state are written only while space for the next checkpoint is reserved, or if the file
 //! system cannot reserve space.
 
 use std::io;

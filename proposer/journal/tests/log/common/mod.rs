@@ -110,8 +110,8 @@ pub(crate) fn log_files(dir: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Returns the saved states, oldest first.
-pub(crate) fn saved_states(dir: &Path) -> Vec<PathBuf> {
+/// Returns the checkpoints, oldest first.
+pub(crate) fn checkpoints(dir: &Path) -> Vec<PathBuf> {
     let mut files: Vec<_> = fs::read_dir(dir)
         .unwrap()
         .map(|entry| entry.unwrap().path())

@@ -1,4 +1,4 @@
-//! How a saved state reaches a member that misses too much of the log.
+//! How a checkpoint reaches a member that misses too much of the log.
 //!
 //! The sender names the file, and the receiver answers how much of it has arrived. So after a broken connection, the transfer continues
 //! where it stopped. Each piece is answered before the next one, so that it does not fill the buffers of the network.
@@ -19,18 +19,18 @@ use crate::member::Member;
 use crate::member::protocol::frame::{Channel, Frame};
 use crate::member::protocol::kind;
 use crate::member::protocol::link::Link;
-use crate::storage::saved_states::{FileId, SavedState, SavedStates};
+use crate::storage::checkpoints::{Checkpoint, Checkpoints, FileId};
 use crate::storage::state_machine::meta;
 
 const PIECE_BYTES_MAX: u64 = 1 << 20;
 /// How long an unfinished file waits for its next piece: several attempts to connect.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 
-/// Sends a saved state, and returns the vote of the member that has installed it.
+/// Sends a checkpoint, and returns the vote of the member that has installed it.
 pub(super) async fn send(
     link: &mut Link,
     vote: &Vote,
-    state: &SavedState,
+    state: &Checkpoint,
     bytes_per_second: u64,
 ) -> io::Result<Vote> {
     // If the file cannot be read, or the other member refuses it, it may be damaged. Another attempt with it would fail, too.
@@ -79,9 +79,9 @@ fn duration(bytes: u64, bytes_per_second: u64) -> Duration {
     Duration::from_nanos(bytes.saturating_mul(1_000_000_000) / bytes_per_second)
 }
 
-/// Begins or continues to receive a saved state. Writes to `out` how much of it has arrived.
+/// Begins or continues to receive a checkpoint. Writes to `out` how much of it has arrived.
 pub(super) async fn begin(
-    states: &Arc<SavedStates>,
+    states: &Arc<Checkpoints>,
     content: &[u8],
     out: &mut Vec<u8>,
 ) -> io::Result<()> {
@@ -99,7 +99,7 @@ pub(super) async fn begin(
 }
 
 /// Removes an unfinished file once nothing more of it arrives.
-async fn give_up_when_stuck(states: Arc<SavedStates>) {
+async fn give_up_when_stuck(states: Arc<Checkpoints>) {
     while let Some(progress) = states.arriving() {
         sleep(GIVE_UP_AFTER).await;
         // Removing a large file takes time.
@@ -108,14 +108,14 @@ async fn give_up_when_stuck(states: Arc<SavedStates>) {
     }
 }
 
-pub(super) async fn add_piece(states: &Arc<SavedStates>, content: &[u8]) -> io::Result<()> {
+pub(super) async fn add_piece(states: &Arc<Checkpoints>, content: &[u8]) -> io::Result<()> {
     let mut from = Decoder(content);
     let offset = from.number()?;
     let (states, piece) = (Arc::clone(states), from.0.to_vec());
     blocking(move || states.add_piece(offset, &piece)).await?
 }
 
-/// Installs the saved state that has arrived. Tells the other end regularly that it takes longer.
+/// Installs the checkpoint that has arrived. Tells the other end regularly that it takes longer.
 pub(super) async fn install(member: &Member, vote: &[u8], channel: &mut Channel) -> io::Result<()> {
     let vote = Decoder(vote).vote()?;
     let (raft, states) = (member.raft.clone(), Arc::clone(&member.storage.states));
@@ -147,7 +147,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_state_that_stops_arriving_is_given_up() {
         let dir = tempfile::tempdir().unwrap();
-        let states = SavedStates::open(Some(dir.path().to_owned()), None);
+        let states = Checkpoints::open(Some(dir.path().to_owned()), None);
         let states = Arc::new(states.unwrap());
         let files = || dir.path().read_dir().unwrap().count();
         let mut begins = Vec::new();

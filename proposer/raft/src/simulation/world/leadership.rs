@@ -6,7 +6,7 @@
 //! - a member that is cut off from the leader knows no leader;
 //! - a restart does not shorten a lease, and no two members report at once that they lead;
 //! - an election with a single candidate takes one term, however slow the disks of its voters are;
-//! - a member acknowledges a saved state only after it has stored it;
+//! - a member acknowledges a checkpoint only after it has stored it;
 //! - once a vanished member answers again, no request waits for one of its dead connections.
 
 mod compaction;
@@ -510,7 +510,7 @@ impl World {
         within("the leader hands over", self.write_without(&old)).await;
     }
 
-    /// A follower knows that entries are committed, but its log has not flushed them. It gets them as a saved state, and loses its power.
+    /// A follower knows that entries are committed, but its log has not flushed them. It gets them as a checkpoint, and loses its power.
     async fn send_needless_state(&mut self) {
         let leader = self.settle().await;
         let (_, others) = self.places(&leader);

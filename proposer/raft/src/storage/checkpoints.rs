@@ -1,4 +1,4 @@
-//! Saved states on disk. A follower that misses a part of the log gets one.
+//! Checkpoints on disk. A follower that misses a part of the log gets one.
 //!
 //! | bytes | |
 //! |---|---|
@@ -38,9 +38,9 @@ const CHECKSUM_BYTES: u64 = 4;
 const CHECKSUM_OF_ALL: u32 = 0x2144_DF1C;
 const PURPOSE: &str = "raft state";
 
-/// The saved states of a member.
+/// The checkpoints of a member.
 #[derive(Debug)]
-pub(crate) struct SavedStates {
+pub(crate) struct Checkpoints {
     /// Without a directory, the files have no names, and vanish with the process.
     dir: Option<OpenDir>,
     /// The log on the same disk, which reserves space for the next state.
@@ -48,12 +48,12 @@ pub(crate) struct SavedStates {
     /// Held while a file gets its final name. Lock this before `newest`.
     replacing: Mutex<()>,
     /// Locked only briefly, because every group of transactions reads it.
-    newest: Mutex<Option<SavedState>>,
+    newest: Mutex<Option<Checkpoint>>,
     /// The file that another member is sending.
     arriving: Mutex<Option<Arriving>>,
     /// Files that others may still read, and that lose their name with their last reader. Closing such a file frees its space, which
     /// takes too long for the member's thread. So this list is the last owner.
-    retired: Mutex<Vec<SavedState>>,
+    retired: Mutex<Vec<Checkpoint>>,
     parts: AtomicU64,
 }
 
@@ -80,7 +80,7 @@ struct Arriving {
 
 /// A complete file. Stays readable when a newer one takes its place.
 #[derive(Clone, Debug)]
-pub(crate) struct SavedState {
+pub(crate) struct Checkpoint {
     file: Arc<StoredFile>,
     len: u64,
     last_index: u64,
@@ -109,7 +109,7 @@ pub(crate) struct NewState {
     part: Option<Arc<PartFile>>,
 }
 
-impl SavedStates {
+impl Checkpoints {
     /// Removes unfinished files.
     ///
     /// # Errors
@@ -130,7 +130,7 @@ impl SavedStates {
                 .write(true)
                 .open(dir.path().join(NAME))
             {
-                Ok(file) => Some(SavedState::read(file, &mode(log.as_deref()))?),
+                Ok(file) => Some(Checkpoint::read(file, &mode(log.as_deref()))?),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => None,
                 Err(error) => return Err(error).during(Operation::Open),
             };
@@ -149,7 +149,7 @@ impl SavedStates {
         })
     }
 
-    pub(crate) fn newest(&self) -> Option<SavedState> {
+    pub(crate) fn newest(&self) -> Option<Checkpoint> {
         lock(&self.newest).clone()
     }
 
@@ -185,7 +185,7 @@ impl SavedStates {
     pub(crate) fn add_piece(&self, offset: u64, piece: &[u8]) -> io::Result<()> {
         let mut arriving = lock(&self.arriving);
         let Some(mut this) = arriving.take_if(|this| this.progress.bytes == offset) else {
-            return Err(malformed("this is not the next piece of a saved state"));
+            return Err(malformed("this is not the next piece of a checkpoint"));
         };
         this.state.write_all(piece)?;
         this.progress.bytes += piece.len() as u64;
@@ -197,9 +197,9 @@ impl SavedStates {
     ///
     /// # Errors
     /// If there is none, or it is damaged.
-    pub(crate) fn take_arrived(&self) -> io::Result<SavedState> {
+    pub(crate) fn take_arrived(&self) -> io::Result<Checkpoint> {
         let arrived = lock(&self.arriving).take();
-        let arrived = arrived.ok_or_else(|| malformed("no saved state has arrived"))?;
+        let arrived = arrived.ok_or_else(|| malformed("no checkpoint has arrived"))?;
         let state = arrived.state.finish()?;
         // openraft drops a state that it does not need.
         self.retire(state.clone());
@@ -211,7 +211,7 @@ impl SavedStates {
         lock(&self.retired).iter().map(|it| it.last_index).min()
     }
 
-    fn retire(&self, state: SavedState) {
+    fn retire(&self, state: Checkpoint) {
         let mut retired = lock(&self.retired);
         if !retired.iter().any(|it| Arc::ptr_eq(&it.file, &state.file)) {
             retired.push(state);
@@ -219,8 +219,8 @@ impl SavedStates {
     }
 
     /// Returns the retired states that nothing reads any more. Drop them on a thread that may block.
-    pub(crate) fn take_unused(&self) -> Vec<SavedState> {
-        let is_unused = |state: &mut SavedState| Arc::strong_count(&state.file) == 1;
+    pub(crate) fn take_unused(&self) -> Vec<Checkpoint> {
+        let is_unused = |state: &mut Checkpoint| Arc::strong_count(&state.file) == 1;
         lock(&self.retired).extract_if(.., is_unused).collect()
     }
 
@@ -270,7 +270,7 @@ impl SavedStates {
         last_index: u64,
         description: &[u8],
         save: impl Fn(&mut dyn Write) -> io::Result<()>,
-    ) -> io::Result<SavedState> {
+    ) -> io::Result<Checkpoint> {
         let write = || self.keep(self.write(last_index, description, &save)?);
         match &self.log {
             Some(log) => {
@@ -287,7 +287,7 @@ impl SavedStates {
         last_index: u64,
         description: &[u8],
         save: impl Fn(&mut dyn Write) -> io::Result<()>,
-    ) -> io::Result<SavedState> {
+    ) -> io::Result<Checkpoint> {
         let mut new = self.begin()?;
         let len = u32::try_from(description.len()).map_err(malformed)?;
         new.write_all(&Stamp::new(MAGIC, FORMAT).encode())?;
@@ -301,7 +301,7 @@ impl SavedStates {
     }
 
     /// Makes a state the newest one, durably, and removes the one before. Does nothing if that contains more of the log.
-    pub(crate) fn keep(&self, state: SavedState) -> io::Result<SavedState> {
+    pub(crate) fn keep(&self, state: Checkpoint) -> io::Result<Checkpoint> {
         let _replacing = lock(&self.replacing);
         self.replace(state)
     }
@@ -328,7 +328,7 @@ impl SavedStates {
         })
     }
 
-    /// Returns the damage that was [found](SavedState::check) in the newest state since the last call.
+    /// Returns the damage that was [found](Checkpoint::check) in the newest state since the last call.
     pub(crate) fn take_damage(&self) -> Option<io::Error> {
         let damage = lock(&self.newest()?.damage).take()?;
         Some(self.advise(damage))
@@ -341,7 +341,7 @@ impl SavedStates {
     }
 
     /// Like [`keep`](Self::keep), while `replacing` is locked.
-    fn replace(&self, mut state: SavedState) -> io::Result<SavedState> {
+    fn replace(&self, mut state: Checkpoint) -> io::Result<Checkpoint> {
         if let Some(newest) = self.newest()
             && newest.last_index > state.last_index
         {
@@ -349,7 +349,7 @@ impl SavedStates {
         }
         if let Some(dir) = &self.dir {
             if state.part.is_none() || !state.file.fits(&mode(self.log.as_deref())) {
-                // It is a file of other saved states, or from before a conversion.
+                // It is a file of other checkpoints, or from before a conversion.
                 let mut copy = self.begin()?;
                 io::copy(&mut state.file_from(0), &mut copy)?;
                 state = copy.finish()?;
@@ -389,13 +389,13 @@ impl NewState {
     ///
     /// # Errors
     /// If it is damaged, or a later release wrote it.
-    pub(crate) fn finish(self) -> io::Result<SavedState> {
-        let open = |file| SavedState::open(file, self.checksum, self.part.clone());
+    pub(crate) fn finish(self) -> io::Result<Checkpoint> {
+        let open = |file| Checkpoint::open(file, self.checksum, self.part.clone());
         written_to(self.part.as_deref(), self.file.finish().and_then(open))
     }
 }
 
-impl SavedState {
+impl Checkpoint {
     /// Opens a file with a final name.
     pub(super) fn read(file: File, mode: &Mode) -> io::Result<Self> {
         Self::verify(StoredFile::open(file, mode, PURPOSE)?)
@@ -424,7 +424,7 @@ impl SavedState {
     ) -> io::Result<Self> {
         if checksum.finalize() != CHECKSUM_OF_ALL {
             return Err(malformed(
-                "the saved state is damaged: its checksum is wrong",
+                "the checkpoint is damaged: its checksum is wrong",
             ));
         }
         let len = file.bytes();
@@ -440,7 +440,7 @@ impl SavedState {
         let mut stamp = [0; Stamp::SIZE];
         head.read_exact(&mut stamp)?;
         let stamp = Stamp::decode(&stamp).filter(|stamp| stamp.magic == MAGIC);
-        let stamp = stamp.ok_or_else(|| malformed("the file is not a saved state"))?;
+        let stamp = stamp.ok_or_else(|| malformed("the file is not a checkpoint"))?;
         stamp.check(FORMAT).map_err(malformed)?;
         let (mut last_index, mut len) = ([0; 8], [0; 4]);
         head.read_exact(&mut last_index)?;
@@ -514,12 +514,12 @@ fn written_to<T>(part: Option<&PartFile>, result: io::Result<T>) -> io::Result<T
 mod tests {
     use super::*;
 
-    fn save(states: &SavedStates, last_index: u64, content: &[u8]) -> SavedState {
+    fn save(states: &Checkpoints, last_index: u64, content: &[u8]) -> Checkpoint {
         let save = |out: &mut dyn Write| out.write_all(content);
         states.save(last_index, b"described", save).unwrap()
     }
 
-    fn content(state: &SavedState) -> Vec<u8> {
+    fn content(state: &Checkpoint) -> Vec<u8> {
         let mut content = Vec::new();
         state.state().read_to_end(&mut content).unwrap();
         content
@@ -528,7 +528,7 @@ mod tests {
     #[test]
     fn the_newest_state_is_there_after_a_restart() {
         let dir = tempfile::tempdir().unwrap();
-        let open = || SavedStates::open(Some(dir.path().to_owned()), None).unwrap();
+        let open = || Checkpoints::open(Some(dir.path().to_owned()), None).unwrap();
         assert!(open().newest().is_none());
         let older = save(&open(), 5, b"one");
         save(&open(), 7, b"two");
@@ -548,7 +548,7 @@ mod tests {
     /// The member's thread closed a replaced state after it had sent it, and stood still while the disk freed its space.
     #[test]
     fn a_reader_is_never_the_last_owner_of_a_replaced_state() {
-        let states = SavedStates::open(None, None).unwrap();
+        let states = Checkpoints::open(None, None).unwrap();
         let unread = Arc::downgrade(&save(&states, 1, b"one").file);
         let reader = save(&states, 2, b"two").state();
         assert_eq!(unread.strong_count(), 0);
@@ -561,7 +561,7 @@ mod tests {
 
     #[test]
     fn a_damaged_file_is_rejected_at_every_byte() {
-        let states = SavedStates::open(None, None).unwrap();
+        let states = Checkpoints::open(None, None).unwrap();
         let state = save(&states, 1, b"content");
         let mut file = Vec::new();
         state.file_from(0).read_to_end(&mut file).unwrap();
@@ -581,8 +581,8 @@ mod tests {
     #[test]
     fn a_transfer_continues_where_it_stopped() {
         let (from, to) = (
-            SavedStates::open(None, None).unwrap(),
-            SavedStates::open(None, None).unwrap(),
+            Checkpoints::open(None, None).unwrap(),
+            Checkpoints::open(None, None).unwrap(),
         );
         let state = save(&from, 1, b"content");
         let (id, mut file) = (state.id().unwrap(), Vec::new());

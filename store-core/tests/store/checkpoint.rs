@@ -1,4 +1,4 @@
-//! Saved states: restoring one gives exactly what was saved, or a clear error.
+//! Checkpoints: restoring one gives exactly what was saved, or a clear error.
 
 use std::assert_matches;
 use std::sync::Arc;
@@ -219,7 +219,7 @@ fn an_empty_state_can_be_saved_and_restored() {
 }
 
 #[test]
-fn a_saved_state_with_a_newer_format_is_rejected_as_such() {
+fn a_checkpoint_with_a_newer_format_is_rejected_as_such() {
     let mut bytes = saved(&filled(3));
     let stamp = Stamp {
         format: 9,
@@ -245,7 +245,7 @@ fn records(store: &LocalStore) -> Vec<Vec<u8>> {
     records
 }
 
-/// Returns a saved state with this many records in each frame.
+/// Returns a checkpoint with this many records in each frame.
 fn framed(records: &[Vec<u8>], in_frame: usize) -> Vec<u8> {
     let mut out = saved(&filled(1))[..HEADER].to_vec();
     for body in records
@@ -264,7 +264,7 @@ fn framed(records: &[Vec<u8>], in_frame: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_saved_state_with_a_duplicate_object_is_rejected() {
+fn a_checkpoint_with_a_duplicate_object_is_rejected() {
     let twice = [records(&filled(1)), records(&filled(1))].concat();
     refused(&framed(&twice, twice.len()), "every object twice");
 }
@@ -318,7 +318,7 @@ fn refused(bytes: &[u8], what: impl std::fmt::Display) {
     let target = filled(2);
     let before = (target.view().digest(), target.view().version());
     let error = target.restore(bytes).expect_err(&what.to_string());
-    assert!(error.to_string().contains("saved state"), "{what}: {error}");
+    assert!(error.to_string().contains("the data"), "{what}: {error}");
     assert_eq!(
         (target.view().digest(), target.view().version()),
         before,
@@ -327,7 +327,7 @@ fn refused(bytes: &[u8], what: impl std::fmt::Display) {
 }
 
 #[test]
-fn a_truncated_saved_state_is_rejected() {
+fn a_truncated_checkpoint_is_rejected() {
     let bytes = saved(&filled(20));
     for end in 0..bytes.len() {
         refused(&bytes[..end], format!("cut at {end}"));
@@ -335,7 +335,7 @@ fn a_truncated_saved_state_is_rejected() {
 }
 
 #[test]
-fn a_saved_state_with_a_flipped_bit_is_rejected() {
+fn a_checkpoint_with_a_flipped_bit_is_rejected() {
     let bytes = saved(&filled(5));
     for at in 0..bytes.len() {
         let mut damaged = bytes.clone();

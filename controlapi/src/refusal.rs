@@ -265,7 +265,7 @@ pub enum Refusal {
     },
     /// A backup cannot be restored.
     #[error("nothing was restored; {0}")]
-    Checkpoint(#[from] RestoreError),
+    Backup(#[from] RestoreError),
     /// The digest of a version that this member does not have.
     #[error(
         "this member has no digest of version {version}; its state has version {reached}; ask for the digest again"

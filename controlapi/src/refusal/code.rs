@@ -117,7 +117,7 @@ impl Refusal {
                 _ => Code::Internal,
             },
             Self::LeaderLost { .. } | Self::OutcomeUnknown { .. } => Code::DeadlineExceeded,
-            Self::Checkpoint(error) => match error {
+            Self::Backup(error) => match error {
                 RestoreError::Io(_) => Code::Unavailable,
                 _ => Code::InvalidArgument,
             },

@@ -325,7 +325,7 @@ fn of_the_log() -> Vec<Refusal> {
             version: version(9),
             reason: AbortReason::Stopped,
         },
-        Refusal::Checkpoint(RestoreError::Damaged {
+        Refusal::Backup(RestoreError::Damaged {
             offset: 70,
             what: "it is cut off".to_owned(),
         }),

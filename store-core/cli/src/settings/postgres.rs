@@ -89,6 +89,10 @@ pub(super) fn is_named(
     let Some(url) = &settings.flags.database_url else {
         return Ok(true);
     };
+    // The settings may mean that log. During an outage, nobody can tell whether it exists.
+    if schema.is_some_and(|it| has_log_with_line_break(settings, &url.0, it).unwrap_or(false)) {
+        return Ok(false);
+    }
     let (named, named_servers) = probe::location(&Database::new(&url.0, name)?);
     if named == *own && have_common_server(&named_servers, servers) {
         return Ok(true);
@@ -119,17 +123,20 @@ fn schema<'a>(settings: &'a StoreSettings, url: &str) -> Result<&'a str> {
         let setting = settings.prefix.either("database-schema");
         return Err(format!("the log needs a schema in the database; set {setting}").into());
     };
-    if given != line(given)
-        && let Ok(literal) = database(settings, url, given)
-        && probe::has_tables(&literal)?
-    {
+    if has_log_with_line_break(settings, url, given)? {
         return Err(format!(
-            "a final line break is ignored, but the schema {given:?} has a log. To open it, stop its instances, and rename it to {:?} with \
-             `ALTER SCHEMA`",
-            line(given)
+            "a final line break is ignored, but the schema {given:?} has a log. To open it, stop its instances, rename it with \
+             `ALTER SCHEMA`, and set the new name",
         ).into());
     }
     Ok(line(given))
+}
+
+fn has_log_with_line_break(settings: &StoreSettings, url: &str, given: &str) -> Result<bool> {
+    match database(settings, url, given) {
+        Ok(literal) if given != line(given) => Ok(probe::has_tables(&literal)?),
+        _ => Ok(false),
+    }
 }
 
 fn database(settings: &StoreSettings, url: &str, schema: &str) -> Result<Database> {

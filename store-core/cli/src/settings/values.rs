@@ -61,7 +61,7 @@ pub(super) fn path() -> impl TypedValueParser<Value = PathBuf> {
         let path = PathBuf::from(OsStr::from_bytes(bytes));
         if bytes.len() < given.len() && Path::new(&given).exists() {
             return Err(format!(
-                "a final line break is ignored, but {given:?} exists. To open it, rename it to {path:?}"
+                "a final line break is ignored, but {given:?} exists. To open it, rename it, and set the new name"
             ));
         }
         Ok(path)

@@ -155,9 +155,14 @@ fn no_directory_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
     for words in ["jobs", "jobs|init", "jobs|--members=1=a:1|--address=a:1"] {
         assert_has(
             &run(&site, words, &[("DATA_DIR", "new\n")]),
-            "rename it to \"new\"",
+            "To open it, rename it",
         );
     }
+    fs::rename(site.path("new\n"), site.path("renamed")).unwrap();
+    assert_has(
+        &run(&site, "jobs", &[("DATA_DIR", "renamed\n")]),
+        "opened version 3",
+    );
 }
 
 /// A schema with a line break became a second service.
@@ -194,7 +199,7 @@ fn no_schema_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
 
     create("old\n");
     for words in ["jobs", "jobs|init"] {
-        assert_has(&run(words, "old\n"), "rename it to \"old\"");
+        assert_has(&run(words, "old\n"), "ALTER SCHEMA");
     }
     server.sql("alter schema \"old\n\" rename to old");
     assert_has(&run("jobs", "old\n"), "opened version 3");
@@ -205,6 +210,8 @@ fn no_schema_is_created_with_quotes_or_spaces_but_an_existing_one_opens() {
     );
     let _open = settings(&site, &flags).open::<Tables>().unwrap();
     assert_has(&run("jobs|status", "new\n"), "schema \"new\"");
+    create("new\n");
+    assert_has(&run("jobs|status", "new\n"), "nothing was done");
 }
 
 #[test]

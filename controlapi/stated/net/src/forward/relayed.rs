@@ -93,7 +93,9 @@ impl http_body::Body for Relayed {
                     let end = end_of_whole_messages(&this.held);
                     if end > 0 {
                         let rest = this.held.split_off(end);
-                        let whole = replace(&mut this.held, rest);
+                        let mut whole = replace(&mut this.held, rest);
+                        // Only the length counts towards the limit for unread responses.
+                        whole.shrink_to_fit();
                         return Poll::Ready(Some(Ok(Frame::data(whole.into()))));
                     }
                 }

@@ -21,7 +21,7 @@ macro_rules! guide {
         /// [Index::eq]: crate::Index::eq
         /// [Index::prefix]: crate::Index::prefix
         /// [Index::range]: crate::Index::range
-        /// [JournalOptions]: proposer_journal::JournalOptions::payload_bytes_max
+        /// [JournalOptions]: crate#in-the-repository
         /// [Object]: trait@crate::Object
         /// [Query::and]: crate::Query::and
         /// [Query::or]: crate::Query::or

@@ -69,6 +69,7 @@
 //!
 //! - `docs/benchmarks.md`
 //! - `docs/limits.md`
+//! - `proposer/journal/src/disk/options.rs`
 //! - `store-core/cli/README.md`
 //! - `store-core/service/README.md`
 //! - `store-core/statehouse/README.md`

@@ -23,7 +23,7 @@ const FORMAT_2: u32 = 2;
 
 /// A position in the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Checkpoint {
+pub(crate) struct LogPoint {
     /// The last entry.
     pub(crate) accepted: LogPosition,
     /// The greatest term in which this node has led. In a replicated log, the term of the last entry.
@@ -44,12 +44,12 @@ pub(crate) struct Boundary {
 /// The head of a file, after reading.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Head {
-    pub(crate) checkpoint: Checkpoint,
+    pub(crate) point: LogPoint,
     /// The format of the file, apart from its encryption.
     pub(crate) format: u32,
 }
 
-impl Checkpoint {
+impl LogPoint {
     /// Size in bytes: stamp, position, term, index, checksum.
     pub(crate) const SIZE: usize = Stamp::SIZE + 4 * 8 + 8 + 8 + 4;
 
@@ -134,13 +134,13 @@ impl Head {
         if format == FORMAT_2 {
             Self::SIZE_2
         } else {
-            Checkpoint::SIZE
+            LogPoint::SIZE
         }
     }
 
     /// Returns the beginning of a new file, and the cipher of its records.
     pub(crate) fn encode(&self, mode: &Mode) -> io::Result<(Vec<u8>, Option<Cipher>)> {
-        let plain = self.checkpoint.encode(self.format);
+        let plain = self.point.encode(self.format);
         let Some(mut cipher) = mode.new_cipher(Stamp::new(MAGIC, ENCRYPTED), PURPOSE)? else {
             return Ok((plain, None));
         };
@@ -159,7 +159,7 @@ impl Head {
         let mut preamble: Preamble = [0; _];
         let (begin, rest) = preamble.split_at_mut(Self::FORMAT_ENDS);
         from.read_exact(begin)?;
-        let mut plain = [0; Checkpoint::SIZE];
+        let mut plain = [0; LogPoint::SIZE];
         if !Stamp::new(MAGIC, ENCRYPTED).encode().starts_with(begin) {
             let head = Self::read_plain(&mut (&*begin).chain(from), &mut plain)?;
             return Ok((head, mode.cipher(None, PURPOSE)?));
@@ -176,7 +176,7 @@ impl Head {
         Ok((head, cipher))
     }
 
-    fn read_plain(from: &mut impl Read, bytes: &mut [u8; Checkpoint::SIZE]) -> io::Result<Self> {
+    fn read_plain(from: &mut impl Read, bytes: &mut [u8; LogPoint::SIZE]) -> io::Result<Self> {
         let (begin, rest) = bytes.split_at_mut(Self::FORMAT_ENDS);
         from.read_exact(begin)?;
         if begin[..8] != MAGIC {
@@ -188,7 +188,7 @@ impl Head {
             let covered = Reader(&bytes[..Self::SIZE_2]).checked(0);
             let mut fields = Reader(&covered.ok_or_else(damaged)?[Self::FORMAT_ENDS..]);
             return Ok(Self {
-                checkpoint: Checkpoint {
+                point: LogPoint {
                     accepted: fields.log_position(),
                     led: Term::new(fields.number()),
                     index: 0,
@@ -203,7 +203,7 @@ impl Head {
         let covered = Reader(bytes).checked(0).ok_or_else(damaged)?;
         let mut fields = Reader(&covered[Stamp::SIZE..]);
         Ok(Self {
-            checkpoint: Checkpoint {
+            point: LogPoint {
                 accepted: fields.log_position(),
                 led: Term::new(fields.number()),
                 index: fields.number(),

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 
 use crate::disk::files::{failed, open_file, zero};
-use crate::disk::head::{Checkpoint, FORMAT, Head};
+use crate::disk::head::{FORMAT, Head, LogPoint};
 use crate::disk::log_end::{EndNote, LogEnd};
 use crate::disk::notes::Notes;
 use crate::disk::options::JournalOptions;
@@ -41,9 +41,9 @@ pub(crate) struct Log {
     entries_max: usize,
     bytes_max: u64,
     /// Position of the log, including the current group.
-    position: Checkpoint,
+    position: LogPoint,
     /// Position of the log without the current group.
-    durable: Checkpoint,
+    durable: LogPoint,
     current: LogFile,
     file: File,
     cipher: Option<Cipher>,
@@ -80,7 +80,7 @@ impl Log {
     pub(crate) fn open(
         state_dir: &StateDir,
         options: &JournalOptions,
-        begin: Checkpoint,
+        begin: LogPoint,
         last: Option<(&LogFile, End)>,
     ) -> Result<Self, StartError> {
         state_dir.vault.begin()?;
@@ -194,7 +194,7 @@ impl Log {
     }
 
     /// Returns the position of the log, including the current group.
-    pub(crate) const fn position(&mut self) -> &mut Checkpoint {
+    pub(crate) const fn position(&mut self) -> &mut LogPoint {
         &mut self.position
     }
 
@@ -436,16 +436,16 @@ fn reserve_record(group: &mut Vec<u8>, payload_bytes: usize) {
 fn create(
     state_dir: &StateDir,
     path: &Path,
-    checkpoint: Checkpoint,
+    point: LogPoint,
     notes: &Notes,
 ) -> io::Result<(File, Option<Cipher>, End)> {
     let mut file = open_file(path, File::options().write(true).create_new(true))?;
     let head = Head {
-        checkpoint,
+        point,
         format: FORMAT,
     };
     let (mut begin, mut cipher) = head.encode(&state_dir.vault.mode())?;
-    begin.extend(notes.encode(begin.len() as u64, cipher.as_mut(), checkpoint.accepted)?);
+    begin.extend(notes.encode(begin.len() as u64, cipher.as_mut(), point.accepted)?);
     let end = End {
         bytes: begin.len() as u64,
         records: 0,
@@ -498,7 +498,7 @@ mod tests {
         let state_dir = StateDir::lock(dir.path()).unwrap();
         let options = JournalOptions::default();
         for is_undone in [false, true] {
-            let mut log = Log::open(&state_dir, &options, Checkpoint::default(), None).unwrap();
+            let mut log = Log::open(&state_dir, &options, LogPoint::default(), None).unwrap();
             let path = log.file().path.clone();
             log.lead(Term::new(1)).unwrap();
             let (durable, written) = (log.position, log.written.bytes);

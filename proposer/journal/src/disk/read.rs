@@ -5,7 +5,7 @@
 use std::fs::File;
 
 use crate::disk::files::{failed, open_file};
-use crate::disk::head::{Checkpoint, Head};
+use crate::disk::head::{Head, LogPoint};
 use crate::disk::log::End;
 use crate::disk::log_end::LogEnd;
 use crate::disk::record::Record;
@@ -97,12 +97,12 @@ impl LogFiles {
     pub(crate) fn skip_saved(
         &mut self,
         state_dir: &StateDir,
-        is_saved: impl Fn(Checkpoint) -> bool,
+        is_saved: impl Fn(LogPoint) -> bool,
     ) -> Vec<LogFile> {
         let is_enough = |(_, file): &(Version, LogFile)| {
             let first =
                 Scan::open(&state_dir.vault, &file.path, Version::ZERO).map(|mut it| it.next());
-            matches!(first, Ok(Some(Ok(Found { what: Item::Head(head), .. }))) if is_saved(head.checkpoint))
+            matches!(first, Ok(Some(Ok(Found { what: Item::Head(head), .. }))) if is_saved(head.point))
         };
         let first = self.files.iter().rposition(is_enough).unwrap_or(0);
         self.files.drain(..first).map(|(_, file)| file).collect()
@@ -124,7 +124,7 @@ impl LogFiles {
                 let found = found?;
                 let passed = match found.what {
                     Item::Head(head) => {
-                        *before = head.checkpoint.accepted.version;
+                        *before = head.point.accepted.version;
                         end.format = head.format;
                         reader.begin_file(file, head)
                     }

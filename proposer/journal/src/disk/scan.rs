@@ -201,7 +201,7 @@ impl Scan {
             Ok(item) => {
                 self.end = self.from.read;
                 self.version = self.version.max(match &item {
-                    Item::Head(head) => head.checkpoint.accepted.version,
+                    Item::Head(head) => head.point.accepted.version,
                     Item::Record(record) => record.position.version,
                     Item::End { .. } => Version::ZERO,
                 });

@@ -131,7 +131,7 @@ fn read(
             let record = match found.what {
                 Item::Record(record) if record.kind == Kind::Entry => record,
                 Item::Head(head) => {
-                    last = head.checkpoint.accepted.version;
+                    last = head.point.accepted.version;
                     continue;
                 }
                 _ => continue,

@@ -8,7 +8,7 @@ use std::sync::mpsc::sync_channel;
 use std::thread;
 
 use crate::disk::files::failed;
-use crate::disk::head::{Checkpoint, Head};
+use crate::disk::head::{Head, LogPoint};
 use crate::disk::options::JournalOptions;
 use crate::disk::read::{Fault, LogFiles, Reader};
 use crate::disk::record::{Header, Kind, Record};
@@ -29,7 +29,7 @@ pub(super) const OF_A_MEMBER: &str =
 /// What recovery found.
 pub(crate) struct Recovered {
     /// Position of the end of the log.
-    pub(crate) end: Checkpoint,
+    pub(crate) end: LogPoint,
     pub(crate) log: LogFiles,
     /// The version of the checkpoint that was restored.
     pub(crate) saved: Version,
@@ -84,7 +84,7 @@ pub(crate) fn recover(
             unapplied: Unapplied::new(full),
             damaged,
             applied: position,
-            checkpoint: None,
+            point: None,
             last,
             format: 0,
             replayed: 0,
@@ -121,12 +121,12 @@ fn check_end(
     position: LogPosition,
     saved: Version,
 ) -> Result<Recovered, StartError> {
-    let checkpoint = replay.checkpoint.unwrap_or(Checkpoint {
+    let point = replay.point.unwrap_or(LogPoint {
         accepted: position,
         led: position.term,
         index: 0,
     });
-    let (reached, is_whole) = (checkpoint.accepted.version, !replay.is_done());
+    let (reached, is_whole) = (point.accepted.version, !replay.is_done());
     let mut damage = Vec::new();
     if let Some((version, error)) = replay.damaged {
         if is_whole && reached < version {
@@ -152,10 +152,10 @@ fn check_end(
         return Err(noted.missing(state_dir, reached));
     }
     Ok(Recovered {
-        end: Checkpoint {
+        end: LogPoint {
             accepted: replay.applied,
-            led: checkpoint.led.max(position.term),
-            index: checkpoint.index,
+            led: point.led.max(position.term),
+            index: point.index,
         },
         log,
         saved,
@@ -173,7 +173,7 @@ struct Replay {
     /// Position of the replica, once it has applied all entries so far.
     applied: LogPosition,
     /// Position of the log; `None` before the first file.
-    checkpoint: Option<Checkpoint>,
+    point: Option<LogPoint>,
     /// The version at which to stop early.
     last: Option<Version>,
     /// Format of the current file.
@@ -196,7 +196,7 @@ impl Replay {
             });
         }
         if !skipped.is_empty() {
-            self.checkpoint = None;
+            self.point = None;
             read = log.read(state_dir, self);
         }
         read.map_err(|error| with_loss(error, self.applied.version))?;
@@ -210,7 +210,7 @@ impl Reader for Replay {
     }
 
     fn version(&self) -> Version {
-        let log = self.checkpoint.map(|position| position.accepted.version);
+        let log = self.point.map(|position| position.accepted.version);
         log.unwrap_or(self.applied.version)
     }
 
@@ -218,9 +218,9 @@ impl Reader for Replay {
     fn begin_file(&mut self, file: &LogFile, head: Head) -> Result<(), Fault> {
         self.unapplied.begin_file(&file.path)?;
         self.format = head.format;
-        let head = head.checkpoint;
+        let head = head.point;
         let applied = self.applied.version;
-        match self.checkpoint {
+        match self.point {
             Some(position) if position != head => {
                 return Err(Fault::Missing(format!(
                     "this file follows version {} (term {}), but the file before it ends at version {} (term {}): a log file is \
@@ -245,23 +245,23 @@ impl Reader for Replay {
             // The checkpoint replaces all earlier files.
             self.unsaved_bytes = 0;
         }
-        self.checkpoint = Some(head);
+        self.point = Some(head);
         Ok(())
     }
 
     fn pass(&mut self, record: Record, _: u64) -> Result<(), Fault> {
         let format = self.format;
-        let checkpoint = self.checkpoint.as_mut();
-        let checkpoint = checkpoint.expect("a head because every file begins with one");
+        let point = self.point.as_mut();
+        let point = point.expect("a head because every file begins with one");
         let position = record.position;
         match record.kind {
             Kind::Entry => {}
             Kind::Lead => {
-                checkpoint.pass(record.kind, position, format);
+                point.pass(record.kind, position, format);
                 return Ok(());
             }
             // Left by an unfinished conversion to a cluster. Only its vote makes this node a member.
-            Kind::Cluster | Kind::Purge if checkpoint.led > Term::ZERO => return Ok(()),
+            Kind::Cluster | Kind::Purge if point.led > Term::ZERO => return Ok(()),
             _ => {
                 return Err(Fault::Rejected(OF_A_MEMBER.to_owned()));
             }
@@ -271,14 +271,14 @@ impl Reader for Replay {
             incarnation: position.incarnation,
             version: position.version,
         };
-        if !checkpoint.accepted.is_continued_by(id) {
-            let last = checkpoint.accepted;
+        if !point.accepted.is_continued_by(id) {
+            let last = point.accepted;
             return Err(Fault::Damage(format!(
                 "version {id} follows version {} (term {}.{})",
                 last.version, last.term, last.incarnation
             )));
         }
-        checkpoint.pass(record.kind, position, format);
+        point.pass(record.kind, position, format);
         self.unsaved_bytes += (Header::SIZE + record.payload.len()) as u64;
         if position.version > self.applied.version {
             self.unapplied.add(id, record)?;

@@ -83,7 +83,7 @@ pub(crate) fn salvage(
 /// Returns the position of the log after a head or a record.
 fn position_of(file: &LogFile, item: &Item) -> Result<LogPosition, StartError> {
     match item {
-        Item::Head(head) => Ok(head.checkpoint.accepted),
+        Item::Head(head) => Ok(head.point.accepted),
         Item::Record(record) => match record.kind {
             Kind::Entry | Kind::Lead | Kind::Cluster | Kind::Purge => Ok(record.position),
             _ => Err(incompatible(&file.path, OF_A_MEMBER.to_owned())),

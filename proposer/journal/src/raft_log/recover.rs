@@ -3,7 +3,7 @@
 use super::damage::{ADVICE, damaged};
 use super::state::{Place, Places, State, Written};
 use crate::disk::files::failed;
-use crate::disk::head::{Boundary, Checkpoint, FORMAT, Head};
+use crate::disk::head::{Boundary, FORMAT, Head, LogPoint};
 use crate::disk::notes::Notes;
 use crate::disk::read::{Fault, LogFiles, Reader};
 use crate::disk::record::{Kind, Record};
@@ -16,7 +16,7 @@ use proposer::{StartError, Version};
 /// What recovery found.
 pub(super) struct Recovered {
     /// Position of the end of the log.
-    pub(super) end: Checkpoint,
+    pub(super) end: LogPoint,
     pub(super) files: LogFiles,
     pub(super) state: State,
     /// Whether the directory has files that only a journal writes.
@@ -111,7 +111,7 @@ struct Index {
     /// Whether entry 0 follows a version other than zero.
     begins_late: bool,
     /// Position of the log; `None` before the first file.
-    position: Option<Checkpoint>,
+    position: Option<LogPoint>,
     purged: Boundary,
     places: Places,
     notes: Notes,
@@ -126,7 +126,7 @@ impl Reader for Index {
         self.format = head.format;
         self.has_old_files |= head.format < FORMAT;
         self.file = file.number;
-        let head = head.checkpoint;
+        let head = head.point;
         self.begins_late |= head.index == 0 && head.accepted.version > Version::ZERO;
         match self.position {
             // If a single node wrote the first file, no record says what was purged.

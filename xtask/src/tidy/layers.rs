@@ -199,6 +199,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
             "proposer-postgres",
             "proposer-raft",
             "proposer-testing",
+            "stated-testing",
             "statehouse",
             "store-core",
             "store-inspect",

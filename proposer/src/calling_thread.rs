@@ -10,10 +10,11 @@ thread_local! {
 }
 
 /// The thread that is calling the replica, identified by the address of its `THREAD`; 0 if there is none.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct CallingThread(AtomicUsize);
 
 /// Marks a call of the replica until it is dropped.
+#[derive(Debug)]
 pub struct CallGuard<'a>(&'a CallingThread);
 
 impl CallingThread {

@@ -110,6 +110,10 @@ impl<T: Clone> Tail<T> {
 
     #[doc(hidden)]
     #[must_use]
+    #[expect(
+        clippy::len_without_is_empty,
+        reason = "only for the statistics of a log"
+    )]
     pub fn len(&self) -> usize {
         self.changes.len()
     }

@@ -54,6 +54,9 @@ use std::process::ExitCode;
 use crate::cli::Cli;
 
 /// Runs the command line of this process.
+///
+/// # Panics
+/// If the runtime cannot start.
 #[tokio::main(flavor = "current_thread")]
 pub async fn main() -> ExitCode {
     match Cli::from_command_line().run().await {

@@ -1,10 +1,10 @@
 //! `Faulty` injects the planned faults, and still keeps the contract towards its replica.
 
 use std::assert_matches;
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
 use std::thread;
 
-use crate::hooked::{Hooked, PATIENCE, Stop, at_the_second, stopped_in_a_call};
+use crate::hooked::{Hooked, Stop, at_the_second, stopped_in_a_call};
 use proposer::testing::{Blob, End, Recorder, conformance};
 use proposer::{
     AbortReason, DropOutcome, Fault, Faulty, Loopback, Peer, Plan, Proposer, Replica, Version,

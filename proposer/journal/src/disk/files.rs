@@ -11,6 +11,7 @@ use rustix::io::Errno;
 use crate::disk::mode::Tampered;
 use proposer::StartError;
 use proposer::internal::files::flush_data;
+use proposer::internal::files::if_found;
 use proposer::internal::files::{FileResult as _, Operation, system_error, take_path};
 
 /// Opens a file of the directory. Creates it with mode 0600, if `options` say so. Never blocks or follows a link.

@@ -84,7 +84,8 @@ mod tests {
     use rustix::io::Errno;
 
     use super::*;
-    use crate::internal::{FileResult as _, Operation, failed};
+    use crate::internal::failed;
+    use proposer::internal::files::{FileResult as _, Operation};
 
     #[test]
     fn an_unreadable_file_gets_advice_and_a_start_returns_the_error_of_the_system() {

@@ -43,7 +43,9 @@ use crate::disk::record::Kind;
 use crate::disk::reserve::{Reserve, is_full};
 use crate::disk::saved;
 use crate::disk::state_dir::StateDir;
+use proposer::Key;
 use proposer::StartError;
+use proposer::internal::DiskBudget;
 use proposer::internal::lock;
 use proposer::process::Process;
 

@@ -39,7 +39,7 @@ pub fn lock_patiently(
     loop {
         match try_lock(file) {
             Err(TryLockError::WouldBlock) if begin.elapsed() < LOCK_TIMEOUT => {
-                sleep(LOCK_TIMEOUT / 100)
+                sleep(LOCK_TIMEOUT / 100);
             }
             ended => return ended,
         }

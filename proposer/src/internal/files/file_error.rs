@@ -38,10 +38,6 @@ struct FileError {
 }
 
 /// Describes the error of a result. The first operation and the first path count.
-#[expect(
-    clippy::missing_errors_doc,
-    reason = "the methods only change an existing error"
-)]
 pub trait FileResult<T>: Sized {
     /// Names the operation.
     fn during(self, operation: Operation) -> io::Result<T>;
@@ -111,6 +107,7 @@ pub(crate) fn advice_at_start(error: &io::Error) -> &'static str {
 }
 
 /// Adds advice if the disk has not returned the content of an open file. That is how btrfs and ZFS report a wrong checksum.
+#[must_use]
 pub fn advise_if_unreadable(
     mut error: io::Error,
     path: Option<&Path>,

@@ -2,18 +2,14 @@
 
 use std::cell::RefCell;
 use std::fs;
-use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use proposer::testing::{Blob, End, Recorder};
-use proposer::{
-    AbortReason, Applied, Key, LogPosition, Outcome, Peer, Proposal, ProposalId, Proposer, Replica,
-    RestoreError, StartError, Term, Version,
-};
+use proposer::{AbortReason, Key, ProposalId, Proposer, Replica, StartError, Version};
 use proposer_journal::{Journal, JournalOptions};
 
 pub(crate) use crate::hooked::{Hooked, PATIENCE};

@@ -75,6 +75,8 @@
 //! - `store-core/statehouse/guides/agents.md`
 //! - `store-objects/README.md`
 
+#![forbid(unsafe_code)]
+
 #[cfg(feature = "derive")]
 pub mod guides;
 

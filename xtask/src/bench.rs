@@ -22,6 +22,7 @@ const CRITERION: &[Program<'static>] = &[
     ("proposer", "commit"),
     ("proposer-postgres", "commit"),
     ("proposer-raft", "commit"),
+    ("store-btree", "tree"),
     ("store-core", "store"),
     ("store-objects", "objects"),
     ("control-core", "control"),

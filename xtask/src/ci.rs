@@ -120,7 +120,7 @@ fn lints() -> Result<Vec<CommandLine>> {
     let mut commands = vec![
         clippy("--workspace --all-features --all-targets")?,
         // `--all-features` replaces the engine's module that uses `unsafe` with its safe twin, so run without it too.
-        clippy("-p store-core --lib")?,
+        clippy("-p store-core -p store-btree --lib")?,
         clippy(&format!("{STORE_CORE} --lib --profile test"))?,
     ];
     // Each release raises the versions in the lock files.

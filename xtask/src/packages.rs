@@ -15,7 +15,13 @@ use crate::workspace::{Metadata, root};
 use crate::{markdown, readme_program};
 
 /// The generic crates that other projects take, each before those that depend on it.
-const GENERIC: [&str; 4] = ["watch-queue", "proposer", "store-derive", "store-core"];
+const GENERIC: [&str; 5] = [
+    "watch-queue",
+    "proposer",
+    "store-btree",
+    "store-derive",
+    "store-core",
+];
 /// The crate that combines the generic ones, after those that its features add.
 const COMBINED: [&str; 7] = [
     "proposer-postgres",
@@ -109,7 +115,7 @@ pub(crate) fn run() -> Result<()> {
     )?;
     // A check finds a file that a package lacks, and costs less than a build. The examples run as documentation tests.
     in_project(
-        "check --bin watch-queue --bin proposer --bin store-core --bin store-objects --bin statehouse --bin control-core",
+        "check --bin watch-queue --bin proposer --bin store-btree --bin store-core --bin store-objects --bin statehouse --bin control-core",
     )?;
     in_project("check --package one-crate")?;
     readme_program::check()
@@ -171,6 +177,7 @@ proposer = { version = \"*\", features = [\"testing\"] }
 serde = { version = \"1\", features = [\"derive\"] }
 serde_json = \"1\"
 statehouse = \"*\"
+store-btree = \"*\"
 store-core = { version = \"*\", features = [\"derive\", \"stream\"] }
 store-objects = \"*\"
 tempfile = \"3\"

@@ -10,9 +10,10 @@ use crate::{markdown, watchdog, workspace};
 /// Tests of store-core that compare the engine with a simpler model. The engine's unit tests are separate.
 pub(crate) const ENGINE: &str = "--test engine";
 
-/// With `--lib`, selects only `store-core`, because the other two packages have no library. They make cargo choose the same features of
-/// dependencies as for the whole workspace, so that it reuses their build.
-pub(crate) const STORE_CORE: &str = "-p store-core -p statectl -p xtask --features tokio/test-util";
+/// With `--lib`, selects only `store-core` and `store-btree`, because the other two packages have no library. They make cargo choose the
+/// same features of dependencies as for the whole workspace, so that it reuses their build.
+pub(crate) const STORE_CORE: &str =
+    "-p store-core -p store-btree -p statectl -p xtask --features tokio/test-util";
 
 /// The modules whose ignored tests need real Docker Engines, further clients or much time. Each has a command of `verify`.
 const ONLY_IN_VERIFY: [&str; 8] = [

@@ -4,14 +4,14 @@
 //! removes keys; `scan` reads ranges, and `ranks` counts them; `sorted_keys` and `build` make a tree of many keys at once; `check`
 //! checks the invariants.
 
-pub(super) mod build;
-pub(super) mod check;
+pub(crate) mod build;
+pub(crate) mod check;
 mod entries;
-pub(super) mod node;
+pub(crate) mod node;
 mod ranks;
-pub(super) mod scan;
-pub(super) mod sorted_keys;
-pub(super) mod tree;
+pub(crate) mod scan;
+pub(crate) mod sorted_keys;
+pub(crate) mod tree;
 
 // The modules import these from here, because `tests/twin.rs` includes their files next to another `memory`.
 use super::{memory, page_reads};

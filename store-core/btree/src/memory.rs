@@ -1,14 +1,15 @@
 //! The memory of a table: pages, slots, and the versions that share them. The only module with `unsafe` code.
 //!
-//! The rest of the engine changes pages only through [`Tree::edit`] and the methods of [`Slots`], which check that the pages belong to the
+//! The rest of the crate changes pages only through [`Tree::edit`] and the methods of [`Slots`], which check that the pages belong to the
 //! open version. One rule is left to it: a tree or an array of slots that was taken out of its version is not read after that version ends.
+//! Other crates cannot break this rule, because they get only shared references to both (`access.rs`).
 //!
 //! The feature `safe-memory` replaces this module with `safe_memory.rs`: the same interface, built on reference counts,
 //! without `unsafe`, and slower. The tests run against both (`cargo xtask ci twin`).
 
 #![expect(
     unsafe_code,
-    reason = "reference counts on pages would double the time of an update with a million objects: see engine/mod.rs"
+    reason = "reference counts on pages would double the time of an update with a million objects: see store-core/src/engine/mod.rs"
 )]
 
 mod dead;
@@ -29,22 +30,23 @@ mod slots;
 
 mod versions;
 
-pub(super) use open_tree::{OpenBox, OpenPage, OpenPages};
-pub(super) use page::{Page, PageBox, Pages};
-pub(super) use prefetch::{prefetch_address, prefetch_whole};
-pub(super) use regions::prefer_huge_pages;
-pub(super) use slots::Slots;
-pub(super) use table_version::{TableVersion, Tree};
-pub(super) use versions::{PageWriter, VersionHandle};
+pub(crate) use open_tree::{OpenBox, OpenPage, OpenPages};
+pub(crate) use page::{Page, PageBox, Pages};
+pub use prefetch::{prefetch_address, prefetch_whole};
+pub use regions::prefer_huge_pages;
+pub use slots::Slots;
+pub use table_version::Tree;
+pub use versions::{Usage, VersionHandle, WriteGuard};
 
 /// Casts words to bytes.
-pub(super) fn bytes(words: &[u32]) -> &[u8] {
+#[cfg_attr(not(debug_assertions), inline)]
+pub(crate) fn bytes(words: &[u32]) -> &[u8] {
     // SAFETY: a word has four bytes, and bytes need no alignment.
     unsafe { std::slice::from_raw_parts(words.as_ptr().cast(), size_of_val(words)) }
 }
 
 /// Casts words to mutable bytes.
-pub(super) fn bytes_mut(words: &mut [u32]) -> &mut [u8] {
+pub(crate) fn bytes_mut(words: &mut [u32]) -> &mut [u8] {
     // SAFETY: as in `bytes`; any four bytes are a valid word.
     unsafe { std::slice::from_raw_parts_mut(words.as_mut_ptr().cast(), size_of_val(words)) }
 }

@@ -20,7 +20,7 @@ const NONE: u32 = u32::MAX;
 
 /// A tree node: boxes of its child pages, and words whose meaning the tree defines.
 #[derive(Clone)]
-pub(super) struct Page {
+pub(crate) struct Page {
     boxes: Vec<PageBox>,
     boxes_max: usize,
     words: Vec<u32>,
@@ -28,22 +28,22 @@ pub(super) struct Page {
 
 /// Owner of a page.
 #[derive(Clone)]
-pub(super) struct PageBox(Arc<Page>);
+pub(crate) struct PageBox(Arc<Page>);
 
 /// `memory` needs types of their own for write access, to tie them to the open version. Reference counts make any access safe.
-pub(super) type OpenBox<'v> = PageBox;
-pub(super) type OpenPage<'v> = Page;
-pub(super) type OpenPages<'v> = Pages<'v>;
+pub(crate) type OpenBox<'v> = PageBox;
+pub(crate) type OpenPage<'v> = Page;
+pub(crate) type OpenPages<'v> = Pages<'v>;
 
 impl PageBox {
     /// Returns the page for writing. Copies it first if it is shared.
-    pub(super) fn get_mut(&mut self, _: &mut Pages<'_>) -> &mut Page {
+    pub(crate) fn get_mut(&mut self, _: &mut Pages<'_>) -> &mut Page {
         Arc::make_mut(&mut self.0)
     }
 
     /// Does nothing: prefetching only affects speed.
     #[expect(clippy::unused_self, reason = "the twin has the same interface")]
-    pub(super) const fn prefetch(&self) {}
+    pub(crate) const fn prefetch(&self) {}
 }
 
 impl Deref for PageBox {
@@ -62,22 +62,22 @@ impl Page {
     }
 
     /// Returns the boxes of the child pages.
-    pub(super) fn boxes(&self) -> &[PageBox] {
+    pub(crate) fn boxes(&self) -> &[PageBox] {
         &self.boxes
     }
 
     /// Returns one child box for writing.
-    pub(super) fn box_mut(&mut self, at: usize) -> &mut PageBox {
+    pub(crate) fn box_mut(&mut self, at: usize) -> &mut PageBox {
         &mut self.boxes[at]
     }
 
     /// Returns the maximum number of child boxes.
-    pub(super) const fn boxes_max(&self) -> usize {
+    pub(crate) const fn boxes_max(&self) -> usize {
         self.boxes_max
     }
 
     /// Inserts a box at position `at`.
-    pub(super) fn insert_box(&mut self, at: usize, page: PageBox) {
+    pub(crate) fn insert_box(&mut self, at: usize, page: PageBox) {
         assert!(
             self.boxes.len() < self.boxes_max,
             "a page has room for the box"
@@ -86,12 +86,12 @@ impl Page {
     }
 
     /// Removes and returns a box.
-    pub(super) fn remove_box(&mut self, at: usize) -> PageBox {
+    pub(crate) fn remove_box(&mut self, at: usize) -> PageBox {
         self.boxes.remove(at)
     }
 
     /// Moves the boxes from `from` on to the end of another page.
-    pub(super) fn move_boxes(&mut self, from: usize, to: &mut Self) {
+    pub(crate) fn move_boxes(&mut self, from: usize, to: &mut Self) {
         to.boxes.extend(self.boxes.drain(from..));
         assert!(
             to.boxes.len() <= to.boxes_max,
@@ -100,25 +100,25 @@ impl Page {
     }
 
     /// Returns the words.
-    pub(super) fn words(&self) -> &[u32] {
+    pub(crate) fn words(&self) -> &[u32] {
         &self.words
     }
 
     /// Returns the words for writing.
-    pub(super) fn words_mut(&mut self) -> &mut [u32] {
+    pub(crate) fn words_mut(&mut self) -> &mut [u32] {
         &mut self.words
     }
 }
 
 /// Allocates and frees pages.
-pub(super) struct Pages<'a> {
+pub(crate) struct Pages<'a> {
     grown: isize,
     of: std::marker::PhantomData<&'a ()>,
 }
 
 impl Pages<'_> {
     /// Allocates a page without boxes. The content of its words is undefined.
-    pub(super) fn make(&mut self, boxes_max: usize, words: usize) -> PageBox {
+    pub(crate) fn make(&mut self, boxes_max: usize, words: usize) -> PageBox {
         let page = Page {
             boxes: Vec::with_capacity(boxes_max),
             boxes_max,
@@ -129,20 +129,20 @@ impl Pages<'_> {
     }
 
     /// Removes a page from the open version, but not the pages below it.
-    pub(super) fn retire(&mut self, page: PageBox) {
+    pub(crate) fn retire(&mut self, page: PageBox) {
         self.grown -= page.size();
         drop(page);
     }
 }
 
 /// The array that owns the objects; see `memory/slots.rs`.
-pub(super) struct Slots<O> {
+pub struct Slots<O> {
     root: Level<O>,
     height: u32,
     end: u32,
     free: u32,
     /// Size of its pages in bytes; always 0 here.
-    pub(super) bytes: usize,
+    pub bytes: usize,
 }
 
 enum Level<O> {
@@ -196,17 +196,21 @@ impl<O> Default for Slots<O> {
 
 impl<O> Slots<O> {
     /// Returns the object in a slot that an index refers to.
-    pub(super) fn get(&self, slot: u32) -> &Arc<O> {
+    ///
+    /// # Panics
+    /// If the slot is not in use.
+    #[must_use]
+    pub fn get(&self, slot: u32) -> &Arc<O> {
         self.find(slot)
             .expect("index entries refer only to used slots")
     }
 
     /// Does nothing: prefetching only affects speed.
-    #[expect(clippy::unused_self, reason = "the twin has the same interface")]
-    pub(super) const fn prefetch(&self, _: u32) {}
+    pub const fn prefetch(&self, _: u32) {}
 
     /// Returns the object in a slot, if the slot exists and is in use.
-    pub(super) fn find(&self, slot: u32) -> Option<&Arc<O>> {
+    #[must_use]
+    pub fn find(&self, slot: u32) -> Option<&Arc<O>> {
         if slot >= self.end {
             return None;
         }
@@ -227,18 +231,17 @@ impl<O> Slots<O> {
     }
 
     /// Looks up the objects of `slots`, in order, and stores as many as fit into `out`.
-    pub(super) fn get_all<'a, const N: usize>(
-        &'a self,
-        slots: &[u32],
-        out: &mut [Option<&'a Arc<O>>; N],
-    ) {
+    ///
+    /// # Panics
+    /// If a slot is not in use.
+    pub fn get_all<'a, const N: usize>(&'a self, slots: &[u32], out: &mut [Option<&'a Arc<O>>; N]) {
         for (out, slot) in out.iter_mut().zip(slots) {
             *out = Some(self.get(*slot));
         }
     }
 
     /// Stores an object in a free slot and returns the slot. Returns `None` if all 2^32 - 1 slots are in use.
-    pub(super) fn insert(&mut self, _: &mut PageWriter<'_, O>, object: Arc<O>) -> Option<u32> {
+    pub(crate) fn insert(&mut self, _: &mut PageWriter<'_, O>, object: Arc<O>) -> Option<u32> {
         let slot = if self.free == NONE {
             self.end
         } else {
@@ -264,7 +267,7 @@ impl<O> Slots<O> {
     }
 
     /// Replaces the object in a used slot and returns the old one.
-    pub(super) fn replace(
+    pub(crate) fn replace(
         &mut self,
         _: &mut PageWriter<'_, O>,
         slot: u32,
@@ -274,15 +277,20 @@ impl<O> Slots<O> {
     }
 
     /// Frees a used slot and returns its object.
-    pub(super) fn remove(&mut self, _: &mut PageWriter<'_, O>, slot: u32) -> Arc<O> {
-        let next = std::mem::replace(&mut self.free, slot);
-        self.exchange(slot, Entry::Free { next })
+    pub(crate) fn remove(&mut self, _: &mut PageWriter<'_, O>, slot: u32) -> Arc<O> {
+        let object = self.exchange(slot, Entry::Free { next: self.free });
+        self.free = slot;
+        object
     }
 
     fn exchange(&mut self, slot: u32, entry: Entry<O>) -> Arc<O> {
+        assert!(
+            self.find(slot).is_some(),
+            "index entries refer only to used slots"
+        );
         match std::mem::replace(self.entry_mut(slot), entry) {
             Entry::Used(object) => object,
-            Entry::Free { .. } => unreachable!("index entries refer only to used slots"),
+            Entry::Free { .. } => unreachable!("the slot was checked above"),
         }
     }
 
@@ -321,20 +329,20 @@ const fn child(slot: u32, level: u32) -> usize {
     (slot >> (LEAF_BITS + INNER_BITS * level)) as usize % (1 << INNER_BITS)
 }
 
-/// A tree of pages in one version. `tree.rs` defines its content.
+/// A B+tree that maps byte keys to slots, in one version.
 #[derive(Clone)]
-pub(super) struct Tree {
+pub struct Tree {
     root: Option<PageBox>,
     /// Number of entries.
-    pub(super) len: usize,
+    pub len: usize,
     /// Number of entries beyond the first one of each object. The table counts them.
-    pub(super) repeats: usize,
+    pub repeats: usize,
     /// Size of its pages in bytes.
-    pub(super) bytes: usize,
+    pub bytes: usize,
 }
 
 impl Tree {
-    pub(super) const fn new() -> Self {
+    pub(crate) const fn new() -> Self {
         Self {
             root: None,
             len: 0,
@@ -343,12 +351,12 @@ impl Tree {
         }
     }
 
-    pub(super) const fn root(&self) -> Option<&PageBox> {
+    pub(crate) const fn root(&self) -> Option<&PageBox> {
         self.root.as_ref()
     }
 
     /// Lends the root for a change, and updates the size of the tree.
-    pub(super) fn edit<T>(
+    pub(crate) fn edit<T>(
         &mut self,
         pages: &mut Pages<'_>,
         change: impl for<'v> FnOnce(&mut Option<OpenBox<'v>>, &mut OpenPages<'v>) -> T,
@@ -362,41 +370,42 @@ impl Tree {
 }
 
 /// The content of one version of a table.
-pub(super) struct TableVersion<O> {
-    pub(super) slots: Slots<O>,
-    pub(super) trees: Vec<Tree>,
+pub(crate) struct TableVersion<O> {
+    pub(crate) slots: Slots<O>,
+    pub(crate) trees: Vec<Tree>,
 }
 
 /// Owner of one version of a table.
-pub(super) struct VersionHandle<O> {
+pub struct VersionHandle<O> {
     content: TableVersion<O>,
 }
 
 /// Write access to a version.
-pub(super) struct WriteGuard<'a, O> {
+pub struct WriteGuard<'a, O> {
     content: &'a mut TableVersion<O>,
 }
 
 /// What a change needs besides the content of the version.
-pub(super) struct PageWriter<'a, O> {
-    pub(super) pages: Pages<'a>,
+pub(crate) struct PageWriter<'a, O> {
+    pub(crate) pages: Pages<'a>,
     of: std::marker::PhantomData<O>,
 }
 
 /// Memory used by all versions of a table; always 0 here.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Usage {
+pub struct Usage {
     /// Pages in use.
-    pub(super) pages: usize,
+    pub pages: usize,
     /// Size of these pages in bytes.
-    pub(super) bytes: usize,
+    pub bytes: usize,
     /// Live versions.
-    pub(super) versions: usize,
+    pub versions: usize,
 }
 
 impl<O> VersionHandle<O> {
     /// Creates the first version of a table, with empty trees.
-    pub(super) fn new(trees: usize) -> Self {
+    #[must_use]
+    pub fn new(trees: usize) -> Self {
         let trees = (0..trees).map(|_| Tree::new()).collect();
         Self {
             content: TableVersion {
@@ -407,19 +416,20 @@ impl<O> VersionHandle<O> {
     }
 
     /// Returns the content of the version.
-    pub(super) const fn content(&self) -> &TableVersion<O> {
+    pub(crate) const fn content(&self) -> &TableVersion<O> {
         &self.content
     }
 
     /// Starts a change of the version.
-    pub(super) fn write(&mut self) -> WriteGuard<'_, O> {
+    pub fn write(&mut self) -> WriteGuard<'_, O> {
         WriteGuard {
             content: &mut self.content,
         }
     }
 
     /// Returns a new version with the same content.
-    pub(super) fn fork(&self) -> Self {
+    #[must_use]
+    pub fn fork(&self) -> Self {
         let TableVersion { slots, trees } = &self.content;
         Self {
             content: TableVersion {
@@ -430,19 +440,18 @@ impl<O> VersionHandle<O> {
     }
 
     /// Does nothing: `Arc` frees pages at once.
-    #[expect(clippy::unused_self, reason = "same interface as `memory`")]
-    pub(super) const fn collect(&self) {}
+    pub const fn collect(&self) {}
 
     /// Returns the memory used by all versions of the table.
-    #[expect(clippy::unused_self, reason = "same interface as `memory`")]
-    pub(super) fn usage(&self) -> Usage {
+    #[must_use]
+    pub fn usage(&self) -> Usage {
         Usage::default()
     }
 }
 
 impl<O> WriteGuard<'_, O> {
     /// Returns the content, and what a change needs besides it.
-    pub(super) fn parts(&mut self) -> (&mut TableVersion<O>, PageWriter<'_, O>) {
+    pub(crate) fn parts(&mut self) -> (&mut TableVersion<O>, PageWriter<'_, O>) {
         let pages = Pages {
             grown: 0,
             of: std::marker::PhantomData,
@@ -458,20 +467,20 @@ impl<O> WriteGuard<'_, O> {
 }
 
 /// Does nothing: prefetching only affects speed.
-pub(super) const fn prefetch_whole<T: ?Sized>(_: &T) {}
+pub const fn prefetch_whole<T: ?Sized>(_: &T) {}
 
 /// Does nothing, like the other hints.
-pub(super) const fn prefetch_address(_: u64, _: usize) {}
+pub const fn prefetch_address(_: u64, _: usize) {}
 
 /// Does nothing: the size of the system's pages only affects speed.
-pub(super) const fn prefer_huge_pages<T>(_: &mut [T]) {}
+pub const fn prefer_huge_pages<T>(_: &mut [T]) {}
 
 /// Casts words to bytes.
-pub(super) fn bytes(words: &[u32]) -> &[u8] {
+pub(crate) fn bytes(words: &[u32]) -> &[u8] {
     bytemuck::cast_slice(words)
 }
 
 /// Casts words to mutable bytes.
-pub(super) fn bytes_mut(words: &mut [u32]) -> &mut [u8] {
+pub(crate) fn bytes_mut(words: &mut [u32]) -> &mut [u8] {
     bytemuck::cast_slice_mut(words)
 }

@@ -5,12 +5,11 @@
 
 use std::cmp::Ordering;
 
-use crate::object::key::key_range::KeyRange;
-use crate::object::key::{KeyBuf, common_prefix_len};
+use store_btree::{FullKeys, Run, Scan, Tree, common_prefix_len};
 
-use super::btree::scan::{Run, Scan};
-use super::btree::tree::{FullKeys, node};
-use super::memory::Tree;
+use crate::object::key::KeyBuf;
+use crate::object::key::key_range::KeyRange;
+
 use super::table_view::TableView;
 
 /// A range whose keys each consist of the same `value` and a primary key.
@@ -138,7 +137,7 @@ impl<'a> Side<'a> {
     fn read_key(&mut self, slots: &[u32], head: Run<'_>) {
         self.slot = slots[head.from];
         self.key.clear();
-        node(head.leaf()).push_key(head.from, &mut self.key);
+        head.push_stored_key(head.from, &mut self.key);
     }
 
     /// Reads the rest of the key from the object.
@@ -173,9 +172,7 @@ impl<'a> Side<'a> {
     fn skip_to(&mut self, ahead: &mut Self, mut rest: Run<'a>, primary: &dyn FullKeys) {
         self.aim_at(ahead);
         let value = &self.value;
-        let at = self
-            .tree
-            .lower_bound(rest.leaf(), &self.key, &SideKeys { value, primary });
+        let at = rest.lower_bound(self.tree, &self.key, &SideKeys { value, primary });
         if self.reverse {
             rest.to = at.clamp(rest.from, rest.to);
         } else {

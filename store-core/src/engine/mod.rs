@@ -30,6 +30,8 @@
 //! | `memory` | radix tree | finds the object in a slot |
 //! | | birth stamps and dead lists, as in ZFS | decide what to copy and what to free, without reference counts |
 //!
+//! The layers `btree` and `memory` are modules of the crate `store-btree`, in `store-core/btree`. It contains all `unsafe` code.
+//!
 //! # Design
 //! **Leaves.** A leaf takes up to 2 KiB, allocated in steps of 256 bytes. It stores at least four bytes of each key, so that a search for
 //! an absent key nearly always ends without reading an object. An entry takes 12 bytes, plus a tail if its neighbours begin with the same
@@ -136,6 +138,8 @@
 //! In a larger table, an update also copies the pages on the path from the root.
 //!
 //! # Reading order
+//! `safe_memory.rs`, `btree/` and `memory/` are in `store-core/btree/src`.
+//!
 //! 1. `safe_memory.rs`: the layer `memory` without `unsafe`. Reference counts decide what is shared.
 //! 2. `btree/node.rs` (the layout of a page, and the search in it), `btree/tree.rs`.
 //! 3. `table.rs`: how an operation changes slots and indexes together. Then `table/slot_hints.rs`, and `table_view.rs` for queries.
@@ -146,20 +150,13 @@
 //!
 //! `tests/tour.rs` plays the example.
 
-mod btree;
 mod intersection;
-#[cfg(not(feature = "safe-memory"))]
-mod memory;
-#[cfg(feature = "safe-memory")]
-#[path = "safe_memory.rs"]
-mod memory;
-mod page_reads;
 pub(crate) mod read_ahead;
 mod table;
 mod table_view;
 
-pub(crate) use btree::scan::{Run, Scan};
 pub(crate) use intersection::{Intersection, Meeting, OrderedRange};
+pub(crate) use store_btree::{Run, Scan};
 pub(crate) use table::FEW_KEYS_MAX;
 pub use table::{IndexMemory, Table, TableDef, TableMemory};
 pub(crate) use table_view::{BATCH, Share, TableView};

@@ -4,7 +4,8 @@
 use std::collections::VecDeque;
 use std::ptr;
 
-use super::memory::{prefetch_address, prefetch_whole};
+use store_btree::{prefetch_address, prefetch_whole};
+
 use crate::object::Object;
 
 /// A part of the memory of an object. The addresses of its strings are in the struct, so load that first.

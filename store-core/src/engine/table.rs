@@ -21,14 +21,13 @@ use std::fmt;
 use std::sync::Arc;
 
 use proposer::Version;
+use store_btree::{Addition, FullKeys, Slots, Tree, VersionHandle};
 
 use crate::object::Object;
 use crate::object::error::{CreateError, DeleteError, UpdateError};
 use crate::object::key::key_set::{KeySet, with_key_sets};
 use crate::object::key::{Key as _, KeyBuf};
 
-use super::btree::tree::{Addition, FullKeys};
-use super::memory::{Slots, TableVersion, Tree, VersionHandle};
 use super::read_ahead::{self, Part, Stage};
 use super::table_view::{BATCH, Objects, PRIMARY_PREFIX_MIN, Share, TableView};
 pub use def::TableDef;
@@ -227,7 +226,7 @@ impl<O: Object> Table<O> {
     }
 
     fn slots(&self) -> &Slots<O> {
-        &self.version.content().slots
+        self.version.slots()
     }
 
     fn primary(&self) -> &Tree {
@@ -236,14 +235,14 @@ impl<O: Object> Table<O> {
 
     /// Returns the tree of an index, or the primary tree for `None`.
     pub(super) fn tree(&self, index: Option<usize>) -> &Tree {
-        &self.version.content().trees[index.map_or(PRIMARY, |index| 1 + index)]
+        &self.version.trees()[index.map_or(PRIMARY, |index| 1 + index)]
     }
 
     /// Returns the table without its type, for reading its trees.
     #[inline]
     pub(crate) fn view(&self) -> TableView<'_> {
         TableView {
-            trees: &self.version.content().trees,
+            trees: self.version.trees(),
             objects: self,
             catalog: &*self.def,
         }
@@ -299,21 +298,22 @@ impl<O: Object> Table<O> {
             self.fit_hints();
             let def = &self.def;
             let mut guard = self.version.write();
-            let (TableVersion { slots, trees }, mut writer) = guard.parts();
-            let Some(slot) = slots.insert(&mut writer, Arc::clone(object)) else {
+            let Some(slot) = guard.insert_object(Arc::clone(object)) else {
                 return Err(Refusal::Full);
-            };
-            let full = ObjectKeys {
-                slots,
-                index: None,
-                pending: None,
             };
             let new = Addition {
                 key: keys.primary(),
                 slot,
                 min_prefix_len: PRIMARY_PREFIX_MIN,
             };
-            trees[PRIMARY].insert(&mut writer.pages, new, &full);
+            guard.insert_key(PRIMARY, new, &|slots, slot, visit| {
+                let full = ObjectKeys {
+                    slots,
+                    index: None,
+                    pending: None,
+                };
+                full.for_each_key(slot, visit);
+            });
             for (index, key) in keys.iter() {
                 let pending = PendingKey {
                     index,
@@ -322,9 +322,9 @@ impl<O: Object> Table<O> {
                     keys,
                     old_keys: none,
                 };
-                insert_entry(def, slots, trees, &mut writer, pending);
+                insert_entry(def, &mut guard, pending);
             }
-            count_repeats(trees, none, keys);
+            count_repeats(&mut guard, none, keys);
             self.hints.record(keys.primary(), slot, &**object);
             Ok(())
         })
@@ -397,14 +397,13 @@ impl<O: Object> Table<O> {
             self.record_hint(slot, object);
             let def = &self.def;
             let mut guard = self.version.write();
-            let (TableVersion { slots, trees }, mut writer) = guard.parts();
             if same {
-                return Ok(slots.replace(&mut writer, slot, Arc::clone(object)));
+                return Ok(guard.replace_object(slot, Arc::clone(object)));
             }
             for (index, key) in old_keys.iter_changed() {
-                trees[1 + index].remove(&mut writer.pages, key, slot);
+                guard.remove_key(1 + index, key, slot);
             }
-            let old = slots.replace(&mut writer, slot, Arc::clone(object));
+            let old = guard.replace_object(slot, Arc::clone(object));
             for (index, key) in keys.iter_changed() {
                 let pending = PendingKey {
                     index,
@@ -413,9 +412,9 @@ impl<O: Object> Table<O> {
                     keys,
                     old_keys,
                 };
-                insert_entry(def, slots, trees, &mut writer, pending);
+                insert_entry(def, &mut guard, pending);
             }
-            count_repeats(trees, old_keys, keys);
+            count_repeats(&mut guard, old_keys, keys);
             Ok(old)
         })
     }
@@ -430,14 +429,13 @@ impl<O: Object> Table<O> {
                 .expect("the keys of a stored object do not change");
             self.fit_hints();
             let mut guard = self.version.write();
-            let (TableVersion { slots, trees }, mut writer) = guard.parts();
             for (index, key) in keys.iter() {
-                trees[1 + index].remove(&mut writer.pages, key, slot);
+                guard.remove_key(1 + index, key, slot);
             }
-            trees[PRIMARY].remove(&mut writer.pages, keys.primary(), slot);
-            count_repeats(trees, keys, none);
+            guard.remove_key(PRIMARY, keys.primary(), slot);
+            count_repeats(&mut guard, keys, none);
             self.hints.forget(keys.primary());
-            slots.remove(&mut writer, slot)
+            guard.remove_object(slot)
         })
     }
 
@@ -485,7 +483,7 @@ impl<O: Object> Table<O> {
     #[must_use]
     pub fn memory(&self) -> TableMemory {
         let names = std::iter::once("id").chain(self.def.indexes.iter().map(|index| index.name));
-        let indexes = names.zip(&self.version.content().trees);
+        let indexes = names.zip(self.version.trees());
         let usage = self.version.usage();
         let mut memory = TableMemory {
             objects: self.len(),

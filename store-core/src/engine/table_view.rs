@@ -4,12 +4,10 @@
 
 use std::any::Any;
 
+use store_btree::{FullKeys, Run, Scan, Tree};
+
 use crate::object::key::key_range::KeyRange;
 use crate::object::query::candidate::{Candidate, Catalog};
-
-use super::btree::scan::{Run, Scan};
-use super::btree::tree::{FullKeys, node};
-use super::memory::Tree;
 
 /// Maximum number of objects per batch: a few times as many as a core can load in parallel.
 pub(crate) const BATCH: usize = 64;
@@ -145,8 +143,7 @@ impl<'a> TableView<'a> {
 
     /// Returns the complete key of an entry.
     pub(crate) fn entry_key(&self, index: Option<usize>, run: &Run<'_>, at: usize) -> Vec<u8> {
-        self.tree(index)
-            .full_key(run.leaf(), at, &self.full_keys(index))
+        run.full_key(self.tree(index), at, &self.full_keys(index))
     }
 
     /// Whether the complete key of an entry begins with `prefix`. Reads the object only if the leaf cannot tell.
@@ -158,7 +155,7 @@ impl<'a> TableView<'a> {
         prefix: &[u8],
     ) -> bool {
         let mut stored = Vec::new();
-        node(run.leaf()).push_key(at, &mut stored);
+        run.push_stored_key(at, &mut stored);
         stored.starts_with(prefix)
             || prefix.starts_with(&stored) && self.entry_key(index, run, at).starts_with(prefix)
     }

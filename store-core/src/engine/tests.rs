@@ -1,9 +1,7 @@
-//! Tests of the engine: against plain maps, against its safe twin, and of its cost.
+//! Tests of the engine: against plain maps, and of its cost. `store-btree` tests the tree and the memory alone.
 
 mod bulk_load;
 mod keys;
-#[cfg(not(feature = "safe-memory"))]
-mod owners;
 mod page_reads;
 mod panics;
 #[cfg(loom)]
@@ -12,6 +10,3 @@ mod rollback;
 mod table;
 mod threads;
 mod tour;
-mod tree;
-#[cfg(not(feature = "safe-memory"))]
-mod twin;

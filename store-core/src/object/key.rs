@@ -23,7 +23,7 @@ use std::time::Duration;
 /// Maximum length of an encoded key, in bytes. Longer keys are rejected with an error.
 ///
 /// 64 KiB is far more than any name needs, and limits the size of the pages that hold such keys.
-pub const KEY_BYTES_MAX: usize = 64 * 1024;
+pub const KEY_BYTES_MAX: usize = store_btree::KEY_BYTES_MAX;
 
 /// Longest key that needs no heap allocation, in bytes: enough for an ID of 25 characters together with a name of 63.
 const INLINE: usize = 94;
@@ -539,18 +539,4 @@ impl<A: Key, B: Key, C: Key> PrefixKey for (A, B, C) {
             second.encode(out);
         }
     }
-}
-
-/// Returns the length of the common prefix of two byte strings.
-pub(crate) fn common_prefix_len(a: &[u8], b: &[u8]) -> usize {
-    let (words, others) = (a.as_chunks().0, b.as_chunks().0);
-    for (at, (word, other)) in words.iter().zip(others).enumerate() {
-        let differ = u64::from_le_bytes(*word) ^ u64::from_le_bytes(*other);
-        if differ != 0 {
-            return 8 * at + (differ.trailing_zeros() / 8) as usize;
-        }
-    }
-    let whole = 8 * words.len().min(others.len());
-    let rest = a[whole..].iter().zip(&b[whole..]);
-    whole + rest.take_while(|(a, b)| a == b).count()
 }

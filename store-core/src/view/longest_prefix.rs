@@ -1,10 +1,12 @@
 //! Longest-prefix match: finds the longest key that is a prefix of a text, as in a routing table.
 
+use store_btree::common_prefix_len;
+
 use crate::engine::{Table, TableView};
 use crate::object::Object;
 use crate::object::index::Index;
 use crate::object::key::key_range::KeyRange;
-use crate::object::key::{KeyBuf, PrefixKey, common_prefix_len};
+use crate::object::key::{KeyBuf, PrefixKey};
 use crate::object::query::Query;
 use crate::view::rows::Rows;
 

@@ -15,7 +15,11 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("proposer", &[]),
     ("watch-queue", &[]),
     ("store-derive", &[]),
-    ("store-core", &["proposer", "watch-queue", "store-derive"]),
+    ("store-btree", &[]),
+    (
+        "store-core",
+        &["proposer", "watch-queue", "store-btree", "store-derive"],
+    ),
     ("proposer-postgres", &["proposer"]),
     ("proposer-raft", &["proposer"]),
     ("store-service", &["proposer", "store-core"]),

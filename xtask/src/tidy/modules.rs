@@ -18,7 +18,7 @@ const ONE_CONCEPT: &[(&str, &[&str])] = &[
     ),
     // One allocator. Separate modules limit the code that each `unsafe` block relies on.
     (
-        "store-core/src/engine/memory",
+        "store-core/btree/src/memory",
         &["slots", "table_version", "versions"],
     ),
     // The traits and types of a schema occur in each other's signatures.
@@ -41,6 +41,10 @@ const LAYERS: &[(&str, &str)] = &[
     (
         "proposer/raft/src",
         "testing > raft > member > storage > shared > transport > base",
+    ),
+    (
+        "store-core/btree/src",
+        "access > btree > memory > sync > page_reads > key",
     ),
     (
         "store-core/src",

@@ -302,9 +302,18 @@ fn other_seeded_tests() -> Result<Check> {
 
 /// Returns the tests of the engine, compiled as users get it. Undefined behaviour often shows only after optimization.
 fn optimized_engine() -> Result<Check> {
-    let set = "--config profile.dev.package.store-core";
-    let build = format!("{STORE_CORE} {set}.opt-level=3 {set}.debug-assertions=false");
+    let optimized = ["store-btree", "store-core"].map(|package| {
+        let set = format!("--config profile.dev.package.{package}");
+        format!("{set}.opt-level=3 {set}.debug-assertions=false")
+    });
+    let optimized = optimized.join(" ");
+    let build = format!("{STORE_CORE} --features store-btree/count-page-reads {optimized}");
     let commands = [
+        tests(
+            &format!("-p store-btree {optimized}"),
+            "--lib",
+            "--include-ignored",
+        )?,
         tests(&build, "--lib", "engine:: --include-ignored")?,
         tests(&build, ENGINE, "--include-ignored")?,
     ];

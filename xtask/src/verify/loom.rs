@@ -46,7 +46,7 @@ fn command(
     Ok(CommandLine::parse(&line)?
         .env("RUSTFLAGS", "--cfg loom")
         .args(
-            ["generator", "loom", package]
+            ["generator", "loom", "store-btree", package]
                 .map(|name| format!("--config=profile.dev.package.{name}.opt-level=1")),
         )
         .env(PREEMPTIONS.0, given.unwrap_or(PREEMPTIONS.1))

@@ -5,8 +5,9 @@
 //! explains the consequences for the thread sanitizer. Valgrind checks all code and also detects uninitialized memory,
 //! but not data races or errors on the stack.
 //!
-//! The engine's unit tests run twice. With the page allocator that is shipped, the tools cannot see that a page was freed and reused. With
-//! `--cfg fresh_pages`, each page comes from the global allocator and returns to it at once, so they know its bounds and lifetime.
+//! The unit tests of the engine and of `store-btree` run twice. With the page allocator that is shipped, the tools cannot see that a page
+//! was freed and reused. With `--cfg fresh_pages`, each page comes from the global allocator and returns to it at once, so they know its
+//! bounds and lifetime.
 
 use std::path::Path;
 use std::time::Duration;
@@ -35,26 +36,58 @@ pub(crate) enum Sanitizer {
 
 /// The tests of one cargo command.
 struct Suite {
+    package: Package,
     targets: &'static str,
     /// Runs only tests whose names contain this.
     filter: Option<&'static str>,
     has_fresh_pages: bool,
 }
 
-/// The tests of the engine: its unit tests, and those that compare it with a model.
+/// A package with tests of the engine.
+struct Package {
+    name: &'static str,
+    /// The path from its directory, where its tests run, to the root of the workspace.
+    root: &'static str,
+}
+
+const CORE: Package = Package {
+    name: "store-core",
+    root: "..",
+};
+const BTREE: Package = Package {
+    name: "store-btree",
+    root: "../..",
+};
+
+/// The tests of the engine: its unit tests, those that compare it with a model, and those of its tree and memory.
 const SUITES: &[Suite] = &[
     Suite {
+        package: CORE,
         targets: "--lib",
         filter: Some("engine::"),
         has_fresh_pages: false,
     },
     Suite {
+        package: CORE,
         targets: "--lib",
         filter: Some("engine::"),
         has_fresh_pages: true,
     },
     Suite {
+        package: CORE,
         targets: test::ENGINE,
+        filter: None,
+        has_fresh_pages: true,
+    },
+    Suite {
+        package: BTREE,
+        targets: "--lib",
+        filter: None,
+        has_fresh_pages: false,
+    },
+    Suite {
+        package: BTREE,
+        targets: "--lib",
         filter: None,
         has_fresh_pages: true,
     },
@@ -164,8 +197,9 @@ impl Sanitizer {
         } else {
             ("", "shipped")
         };
+        let Package { name, root } = suite.package;
         let test = format!(
-            "test --package store-core {} --target {PLATFORM} --target-dir {}/{build}",
+            "test --package {name} {} --target {PLATFORM} --target-dir {}/{build}",
             suite.targets,
             self.directory()
         );
@@ -185,11 +219,12 @@ impl Sanitizer {
                         "-Zsanitizer=thread -Cunsafe-allow-abi-mismatch=sanitizer --cfg=tsan{pages}"
                     ),
                 )
-                // The path is relative to store-core, where the tests run. The suppressions file explains the second
-                // option.
+                // The suppressions file explains the second option.
                 .env(
                     "TSAN_OPTIONS",
-                    "suppressions=../xtask/src/verify/thread.supp:force_seq_cst_atomics=1",
+                    format!(
+                        "suppressions={root}/xtask/src/verify/thread.supp:force_seq_cst_atomics=1"
+                    ),
                 )
                 .program_args(["--test-threads=1"]),
             Self::Valgrind => CommandLine::parse(&format!("cargo {test}"))?
@@ -199,8 +234,10 @@ impl Sanitizer {
                 .env("PROPTEST_CASES", VALGRIND_CASES)
                 .env(
                     "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER",
-                    "valgrind --quiet --error-exitcode=1 --leak-check=full \
-                     --suppressions=../xtask/src/verify/valgrind.supp",
+                    format!(
+                        "valgrind --quiet --error-exitcode=1 --leak-check=full \
+                         --suppressions={root}/xtask/src/verify/valgrind.supp"
+                    ),
                 )
                 .program_args(["--test-threads=1"]),
         };
@@ -253,10 +290,17 @@ mod tests {
     #[test]
     fn the_suppression_files_exist() {
         for sanitizer in [Sanitizer::Thread, Sanitizer::Valgrind] {
-            let file = format!("../xtask/src/verify/{}.supp", sanitizer.name());
-            assert!(shown(sanitizer).contains(&format!("suppressions={file}")));
-            let path = crate::workspace::root().join("store-core").join(file);
-            assert!(path.exists(), "{}", path.display());
+            for (suite, dir) in [(&SUITES[0], "store-core"), (&SUITES[3], "store-core/btree")] {
+                let file = format!(
+                    "{}/xtask/src/verify/{}.supp",
+                    suite.package.root,
+                    sanitizer.name()
+                );
+                let command = sanitizer.command(suite).unwrap().to_string();
+                assert!(command.contains(&format!("suppressions={file}")));
+                let path = crate::workspace::root().join(dir).join(file);
+                assert!(path.exists(), "{}", path.display());
+            }
         }
     }
 

@@ -19,7 +19,7 @@ impl Tree {
     ///
     /// # Complexity
     /// O(n).
-    pub(in crate::engine) fn build(keys: &SortedKeys, pages: &mut Pages<'_>) -> Self {
+    pub(crate) fn build(keys: &SortedKeys, pages: &mut Pages<'_>) -> Self {
         let mut tree = Self::new();
         tree.edit(pages, |root, pages| {
             let mut level = leaves(keys, pages);

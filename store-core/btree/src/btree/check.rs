@@ -9,7 +9,7 @@ use super::tree::{FullKeys, is_leaf, node};
 ///
 /// # Panics
 /// If an invariant does not hold. The message names it.
-pub(in crate::engine) fn check_tree(tree: &Tree, full: &dyn FullKeys) {
+pub fn check_tree(tree: &Tree, full: &dyn FullKeys) {
     let Some(root) = tree.root() else {
         assert_eq!(
             (tree.len, tree.bytes),

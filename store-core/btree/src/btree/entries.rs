@@ -1,6 +1,6 @@
 //! Decoded keys of a page, used to rewrite a page that cannot be changed in place.
 
-use crate::object::key::common_prefix_len;
+use crate::key::common_prefix_len;
 
 use super::memory::bytes_mut;
 use super::node::{ENTRY, HEAD, HEADER, Node, NodeMut, room, tail_size, write_header};

@@ -15,14 +15,14 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use crate::object::key::common_prefix_len;
+use crate::key::common_prefix_len;
 
 use super::memory::{bytes, bytes_mut};
 
 /// Words before the prefix.
 pub(super) const HEADER: usize = 3;
-/// Bytes in a head.
-pub(in crate::engine) const HEAD: usize = 4;
+/// Number of bytes that a page stores of each key without extra space, after the prefix that its keys share.
+pub const HEAD: usize = 4;
 /// Words per key, without prefix and tail: head, mark, value.
 pub(super) const ENTRY: usize = 3;
 /// Tails of this length or more store their length in four extra bytes.
@@ -30,7 +30,7 @@ pub(super) const LONG: usize = u8::MAX as usize;
 
 /// Read access to the keys of a page.
 #[derive(Clone, Copy)]
-pub(in crate::engine) struct Node<'a> {
+pub(crate) struct Node<'a> {
     words: &'a [u32],
     heads: &'a [u32],
     /// Index of the first stored key. An inner page has no first separator, because everything below the second one
@@ -79,7 +79,7 @@ impl<'a> Node<'a> {
     }
 
     #[inline]
-    pub(in crate::engine) const fn len(self) -> usize {
+    pub(crate) const fn len(self) -> usize {
         self.heads.len()
     }
 
@@ -88,11 +88,13 @@ impl<'a> Node<'a> {
         self.words.len()
     }
 
+    #[cfg_attr(not(debug_assertions), inline)]
     pub(super) fn prefix(self) -> &'a [u8] {
         &bytes(&self.words[HEADER..])[..self.prefix_len]
     }
 
     /// Returns the offset of the heads, in words.
+    #[cfg_attr(not(debug_assertions), inline)]
     pub(super) const fn heads_at(self) -> usize {
         HEADER + self.prefix_len.div_ceil(4)
     }
@@ -104,11 +106,12 @@ impl<'a> Node<'a> {
 
     /// Returns the values, in key order.
     #[inline]
-    pub(in crate::engine) fn values(self) -> &'a [u32] {
+    pub(crate) fn values(self) -> &'a [u32] {
         &self.words[self.heads_at() + 2 * self.room..][..self.len()]
     }
 
     /// Returns the bytes of a key after prefix and head.
+    #[cfg_attr(not(debug_assertions), inline)]
     fn tail(self, at: usize) -> &'a [u8] {
         tail_at(bytes(self.words), self.marks()[at])
     }
@@ -246,7 +249,8 @@ impl<'a> Node<'a> {
     }
 
     /// Appends a key to `out`.
-    pub(in crate::engine) fn push_key(self, at: usize, out: &mut Vec<u8>) {
+    #[cfg_attr(not(debug_assertions), inline)]
+    pub(crate) fn push_key(self, at: usize, out: &mut Vec<u8>) {
         out.extend_from_slice(self.prefix());
         let head = self.heads[at].to_be_bytes();
         out.extend_from_slice(&head[..(self.marks()[at] as usize).min(HEAD)]);

@@ -5,12 +5,7 @@ use super::tree::{FullKeys, child, is_leaf, node};
 
 impl Tree {
     /// Returns the number of keys in `start..end`.
-    pub(in crate::engine) fn count_range(
-        &self,
-        start: &[u8],
-        end: Option<&[u8]>,
-        full: &dyn FullKeys,
-    ) -> usize {
+    pub fn count_range(&self, start: &[u8], end: Option<&[u8]>, full: &dyn FullKeys) -> usize {
         let Some(root) = self.root() else { return 0 };
         let mut page: &Page = root;
         let Some(end) = end.filter(|_| !start.is_empty()) else {
@@ -31,7 +26,10 @@ impl Tree {
     }
 
     /// Returns the slot of the entry that has `rank` others before it, and appends the stored part of its key.
-    pub(in crate::engine) fn select(&self, mut rank: usize, stored: &mut Vec<u8>) -> u32 {
+    ///
+    /// # Panics
+    /// If the tree has no such entry.
+    pub fn select(&self, mut rank: usize, stored: &mut Vec<u8>) -> u32 {
         let mut page: &Page = self.root().expect("a tree with entries has a root");
         while !is_leaf(page) {
             let (counts, mut at) = (node(page).values(), 0);

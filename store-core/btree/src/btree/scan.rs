@@ -1,5 +1,7 @@
 //! Scans a range of a tree leaf by leaf, in either direction.
 
+use std::fmt;
+
 use super::memory::{Page, PageBox, Tree};
 use super::tree::{FullKeys, child, is_leaf, node};
 
@@ -7,7 +9,7 @@ use super::tree::{FullKeys, child, is_leaf, node};
 const HEIGHT_MAX: usize = 16;
 
 /// A scan in progress.
-pub(crate) struct Scan<'a> {
+pub struct Scan<'a> {
     tree: &'a Tree,
     reverse: bool,
     /// Inner pages from the root down, each with the index of the child on the path.
@@ -25,37 +27,64 @@ enum State {
 
 /// Adjacent entries of one leaf.
 #[derive(Clone, Copy)]
-pub(crate) struct Run<'a> {
+pub struct Run<'a> {
     leaf: &'a Page,
-    pub(crate) from: usize,
-    pub(crate) to: usize,
+    /// Position of the first entry in the leaf.
+    pub from: usize,
+    /// Position after the last entry.
+    pub to: usize,
 }
 
 impl<'a> Run<'a> {
-    pub(in crate::engine) const fn leaf(&self) -> &'a Page {
-        self.leaf
-    }
-
     /// Returns the slots of the whole leaf; the entries are `from..to`.
     #[cfg_attr(not(debug_assertions), inline)]
-    pub(crate) fn slots(&self) -> &'a [u32] {
+    #[must_use]
+    pub fn slots(&self) -> &'a [u32] {
         node(self.leaf).values()
     }
 
-    pub(crate) const fn is_empty(&self) -> bool {
+    /// Appends as much of the key at a position as the leaf stores.
+    ///
+    /// # Panics
+    /// If the leaf has no such position.
+    #[inline]
+    pub fn push_stored_key(&self, at: usize, out: &mut Vec<u8>) {
+        node(self.leaf).push_key(at, out);
+    }
+
+    /// Returns the complete key at a position. The run must come from `tree`.
+    ///
+    /// # Panics
+    /// If the leaf has no such position, or `full` lacks the key.
+    #[inline]
+    pub fn full_key(&self, tree: &Tree, at: usize, full: &dyn FullKeys) -> Vec<u8> {
+        tree.full_key(self.leaf, at, full)
+    }
+
+    /// Returns the number of keys in the whole leaf that are smaller than `key`. The run must come from `tree`.
+    #[inline]
+    pub fn lower_bound(&self, tree: &Tree, key: &[u8], full: &dyn FullKeys) -> usize {
+        tree.lower_bound(self.leaf, key, full)
+    }
+
+    /// Whether the run has no entries.
+    #[inline]
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
         self.from == self.to
     }
 
     /// Returns the positions of the entries, in the direction of reading.
     #[inline]
-    pub(crate) fn positions(&self, reverse: bool) -> impl Iterator<Item = usize> + use<> {
+    pub fn positions(&self, reverse: bool) -> impl Iterator<Item = usize> + use<> {
         let Self { from, to, .. } = *self;
         (from..to).map(move |at| if reverse { from + to - 1 - at } else { at })
     }
 
     /// Removes up to `len` entries in the direction of reading, and returns them.
     #[inline]
-    pub(crate) fn take(&mut self, len: usize, reverse: bool) -> Self {
+    #[must_use]
+    pub fn take(&mut self, len: usize, reverse: bool) -> Self {
         let (mut taken, len) = (*self, len.min(self.to - self.from));
         if reverse {
             self.to -= len;
@@ -69,7 +98,10 @@ impl<'a> Run<'a> {
 }
 
 impl<'a> Scan<'a> {
-    pub(in crate::engine) const fn new(tree: &'a Tree, reverse: bool) -> Self {
+    /// Starts a scan, in descending order if `reverse` is set.
+    #[inline]
+    #[must_use]
+    pub const fn new(tree: &'a Tree, reverse: bool) -> Self {
         Self {
             tree,
             reverse,
@@ -80,17 +112,20 @@ impl<'a> Scan<'a> {
     }
 
     /// Lets the range begin later from the next call on, in the direction of the scan.
-    pub(crate) const fn skip(&mut self) {
+    #[inline]
+    pub const fn skip(&mut self) {
         self.state = State::NotStarted;
     }
 
     /// Whether it is known that the range has no further entries.
-    pub(crate) fn is_done(&self) -> bool {
+    #[inline]
+    #[must_use]
+    pub fn is_done(&self) -> bool {
         self.state == State::Done
     }
 
     /// Returns the entries of the next leaf that lie in the range. Every call must pass the same range, unless it [skips](Scan::skip).
-    pub(in crate::engine) fn next(
+    pub fn next(
         &mut self,
         start: &[u8],
         end: Option<&[u8]>,
@@ -176,5 +211,22 @@ impl<'a> Scan<'a> {
             page = &page.boxes()[at];
         }
         page
+    }
+}
+
+impl fmt::Debug for Scan<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Scan")
+            .field("reverse", &self.reverse)
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Run<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Run")
+            .field("from", &self.from)
+            .field("to", &self.to)
+            .finish_non_exhaustive()
     }
 }

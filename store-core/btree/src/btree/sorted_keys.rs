@@ -1,6 +1,8 @@
 //! All keys of one tree in sorted order: the input of a bulk build.
 
-use crate::object::key::{KEY_BYTES_MAX, common_prefix_len};
+use std::fmt;
+
+use crate::key::{KEY_BYTES_MAX, common_prefix_len};
 
 use super::memory::{prefer_huge_pages, prefetch_whole};
 use super::tree::to_count;
@@ -12,7 +14,7 @@ const KEY_BYTES: usize = 64;
 const MAPPED_BYTES: usize = 32 << 20;
 
 /// Sorted keys, each with its slot.
-pub(in crate::engine) struct SortedKeys {
+pub struct SortedKeys {
     /// All keys, concatenated in insertion order.
     bytes: Vec<u8>,
     /// In insertion order. One more entry at the end marks where the last key ends.
@@ -56,24 +58,29 @@ struct Rank {
 }
 
 /// One of the sorted keys.
-#[derive(Clone, Copy)]
-pub(in crate::engine) struct SortedKey<'a> {
-    pub(in crate::engine) bytes: &'a [u8],
-    pub(in crate::engine) slot: u32,
+#[derive(Clone, Copy, Debug)]
+pub struct SortedKey<'a> {
+    /// The key, with both of its parts.
+    pub bytes: &'a [u8],
+    /// The slot of its object.
+    pub(crate) slot: u32,
     /// Minimum number of its bytes that a leaf must store.
-    pub(in crate::engine) min_prefix_len: usize,
+    pub(crate) min_prefix_len: usize,
 }
 
 /// Two slots have the same key.
-pub(in crate::engine) struct Duplicate {
-    pub(in crate::engine) slot: u32,
+#[derive(Clone, Copy, Debug)]
+pub struct Duplicate {
+    /// The slot whose key comes later in insertion order.
+    pub slot: u32,
     /// The slot whose key comes first in insertion order.
-    pub(in crate::engine) holder: u32,
+    pub holder: u32,
 }
 
 impl SortedKeys {
     /// Returns an empty list for about this many keys.
-    pub(in crate::engine) fn with_capacity(keys: usize) -> Self {
+    #[must_use]
+    pub fn with_capacity(keys: usize) -> Self {
         Self {
             bytes: temporary_array(keys * KEY_BYTES),
             keys: temporary_array(keys + 1),
@@ -83,7 +90,7 @@ impl SortedKeys {
     }
 
     /// Adds a key that consists of two parts. The keys of a slot must follow each other, and all must be sorted afterwards.
-    pub(in crate::engine) fn push(&mut self, key: [&[u8]; 2], slot: u32, min_prefix_len: usize) {
+    pub fn push(&mut self, key: [&[u8]; 2], slot: u32, min_prefix_len: usize) {
         let start = self.bytes.len();
         for part in key {
             self.bytes.extend_from_slice(part);
@@ -98,7 +105,7 @@ impl SortedKeys {
     ///
     /// # Errors
     /// If two slots have the same key.
-    pub(in crate::engine) fn sort(&mut self) -> Result<(), Duplicate> {
+    pub fn sort(&mut self) -> Result<(), Duplicate> {
         self.sort_all();
         self.deduplicate()?;
         for at in 1..self.len() {
@@ -150,24 +157,25 @@ impl SortedKeys {
         &self.bytes[self.keys[at].start()..self.keys[at + 1].start()]
     }
 
-    pub(in crate::engine) fn len(&self) -> usize {
+    #[cfg_attr(not(debug_assertions), inline)]
+    pub(crate) fn len(&self) -> usize {
         self.order.len()
     }
 
     /// Returns the slots in key order.
-    pub(in crate::engine) fn slots(&self) -> impl Iterator<Item = u32> {
+    pub fn slots(&self) -> impl Iterator<Item = u32> {
         self.order.iter().map(|rank| rank.slot)
     }
 
     /// Sets the slot of every key to its position in sorted order.
-    pub(in crate::engine) fn number_by_order(&mut self) {
+    pub fn number_by_order(&mut self) {
         for (slot, rank) in (0..).zip(&mut self.order) {
             rank.slot = slot;
         }
     }
 
     /// Prefetches the keys that follow a position in sorted order, and lie anywhere in memory. Call it for each position.
-    pub(in crate::engine) fn read_ahead(&self, at: usize) {
+    pub fn read_ahead(&self, at: usize) {
         if let Some(far) = self.order.get(at + 16) {
             prefetch_whole(&self.keys[far.at as usize..][..2]);
             prefetch_whole(self.get(at + 8).bytes);
@@ -175,8 +183,12 @@ impl SortedKeys {
     }
 
     /// Returns the length of the common prefix of a key and the key before it.
+    ///
+    /// # Panics
+    /// If `at` exceeds the number of keys.
     #[inline]
-    pub(in crate::engine) fn shared_before(&self, at: usize) -> usize {
+    #[must_use]
+    pub fn shared_before(&self, at: usize) -> usize {
         if at == 0 || at == self.len() {
             return 0;
         }
@@ -185,13 +197,22 @@ impl SortedKeys {
 
     /// Returns the key at a position in sorted order.
     #[inline]
-    pub(in crate::engine) fn get(&self, at: usize) -> SortedKey<'_> {
+    #[must_use]
+    pub fn get(&self, at: usize) -> SortedKey<'_> {
         let Rank { at, slot, .. } = self.order[at];
         SortedKey {
             bytes: self.bytes_of(at),
             slot,
             min_prefix_len: self.keys[at as usize].min_prefix_len(),
         }
+    }
+}
+
+impl fmt::Debug for SortedKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SortedKeys")
+            .field("len", &self.len())
+            .finish_non_exhaustive()
     }
 }
 
@@ -208,7 +229,8 @@ fn head(bytes: &[u8]) -> u64 {
 }
 
 /// Returns an empty vector for the time of a bulk build.
-pub(in crate::engine) fn temporary_array<T>(len: usize) -> Vec<T> {
+#[must_use]
+pub fn temporary_array<T>(len: usize) -> Vec<T> {
     let mapped = MAPPED_BYTES / size_of::<T>();
     let mut array = Vec::with_capacity(if len > mapped / 8 {
         len.max(mapped)

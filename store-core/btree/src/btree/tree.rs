@@ -11,7 +11,7 @@
 //! 2. A separator is greater than every key to its left, and not greater than any key to its right.
 //! 3. All leaves are at the same depth; only the root may be empty; every count equals the number of entries below.
 
-use crate::object::key::common_prefix_len;
+use crate::key::common_prefix_len;
 
 use super::entries::Entries;
 use super::memory::{OpenBox, OpenPage, OpenPages, Page, Pages, Tree};
@@ -38,7 +38,7 @@ pub(super) const INNER_WORDS: usize = (3072 - 16 - 8 * FANOUT) / 4;
 const MERGE_CHECK_INTERVAL: u32 = 4;
 
 /// Gives access to the complete keys of the objects in a tree.
-pub(in crate::engine) trait FullKeys {
+pub trait FullKeys {
     /// Calls `visit` with each key that the object in `slot` has in this tree.
     fn for_each_key(&self, slot: u32, visit: &mut dyn FnMut(&[u8]));
 }
@@ -50,26 +50,28 @@ pub(super) struct Split<B> {
 }
 
 /// An entry to insert.
-#[derive(Clone, Copy)]
-pub(in crate::engine) struct Addition<'a> {
-    pub(in crate::engine) key: &'a [u8],
-    pub(in crate::engine) slot: u32,
+#[derive(Clone, Copy, Debug)]
+pub struct Addition<'a> {
+    /// The complete key.
+    pub key: &'a [u8],
+    /// The slot of its object.
+    pub slot: u32,
     /// Minimum number of key bytes to store, so that keys with a long common prefix can be compared without loading the
     /// object.
-    pub(in crate::engine) min_prefix_len: usize,
+    pub min_prefix_len: usize,
 }
 
 /// The insert needs the complete neighbour key, because the stored part of it is a prefix of the new key.
 pub(super) struct NeedsNeighbourKey;
 
 #[inline]
-pub(in crate::engine) fn is_leaf(page: &Page) -> bool {
+pub(crate) fn is_leaf(page: &Page) -> bool {
     page.boxes_max() == 0
 }
 
 /// Returns read access to the keys of a page.
 #[cfg_attr(not(debug_assertions), inline(always))]
-pub(in crate::engine) fn node(page: &Page) -> Node<'_> {
+pub(crate) fn node(page: &Page) -> Node<'_> {
     count_page_read();
     if is_leaf(page) {
         Node::leaf(page.words())
@@ -98,12 +100,7 @@ pub(super) fn count(page: &Page) -> usize {
 impl Tree {
     /// Returns the slot of a key. The tree must store at least `min_prefix_len` bytes of each key, or all of it if it is shorter.
     #[inline]
-    pub(in crate::engine) fn get(
-        &self,
-        key: &[u8],
-        min_prefix_len: usize,
-        full: &impl FullKeys,
-    ) -> Option<u32> {
+    pub fn get(&self, key: &[u8], min_prefix_len: usize, full: &impl FullKeys) -> Option<u32> {
         let leaf = node(self.leaf_of(key)?);
         let found = leaf.search(key);
         if !found.is_prefix {
@@ -116,12 +113,7 @@ impl Tree {
     }
 
     /// Returns the number of keys in a leaf that are smaller than `key`.
-    pub(in crate::engine) fn lower_bound(
-        &self,
-        leaf: &Page,
-        key: &[u8],
-        full: &dyn FullKeys,
-    ) -> usize {
+    pub(crate) fn lower_bound(&self, leaf: &Page, key: &[u8], full: &dyn FullKeys) -> usize {
         let found = node(leaf).search(key);
         if found.is_equal
             || found.is_prefix && self.full_key(leaf, found.at - 1, full).as_slice() >= key
@@ -133,12 +125,7 @@ impl Tree {
     }
 
     /// Returns a complete key of a leaf.
-    pub(in crate::engine) fn full_key(
-        &self,
-        leaf: &Page,
-        at: usize,
-        full: &dyn FullKeys,
-    ) -> Vec<u8> {
+    pub(crate) fn full_key(&self, leaf: &Page, at: usize, full: &dyn FullKeys) -> Vec<u8> {
         let mut known = Vec::new();
         node(leaf).push_key(at, &mut known);
         let mut candidates: Vec<Vec<u8>> = Vec::new();
@@ -174,12 +161,7 @@ impl Tree {
     }
 
     /// Inserts a key that is not in the tree.
-    pub(in crate::engine) fn insert(
-        &mut self,
-        pages: &mut Pages<'_>,
-        new: Addition<'_>,
-        full: &dyn FullKeys,
-    ) {
+    pub(crate) fn insert(&mut self, pages: &mut Pages<'_>, new: Addition<'_>, full: &dyn FullKeys) {
         let first = self.edit(pages, |root, pages| insert_at_root(root, pages, new, None));
         if let Err(NeedsNeighbourKey) = first {
             let leaf = self.leaf_of(new.key).expect("the neighbour key is there");
@@ -196,7 +178,7 @@ impl Tree {
     }
 
     /// Removes a key, which must be in the tree with this slot.
-    pub(in crate::engine) fn remove(&mut self, pages: &mut Pages<'_>, key: &[u8], slot: u32) {
+    pub(crate) fn remove(&mut self, pages: &mut Pages<'_>, key: &[u8], slot: u32) {
         self.edit(pages, |root, pages| {
             let root = root.as_mut().expect("the removed key is in the tree");
             remove(root, pages, key, slot);
@@ -212,7 +194,7 @@ impl Tree {
     }
 
     /// Removes all entries.
-    pub(in crate::engine) fn clear(&mut self, pages: &mut Pages<'_>) {
+    pub(crate) fn clear(&mut self, pages: &mut Pages<'_>) {
         self.edit(pages, |root, pages| {
             if let Some(root) = root.take() {
                 retire_all(root, pages);

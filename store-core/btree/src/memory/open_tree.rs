@@ -16,14 +16,14 @@ type Brand<'v> = PhantomData<fn(&'v ()) -> &'v ()>;
 
 /// A [`PageBox`] of the open version.
 #[repr(transparent)]
-pub(in crate::engine) struct OpenBox<'v>(Brand<'v>, PageBox);
+pub(crate) struct OpenBox<'v>(Brand<'v>, PageBox);
 
 /// A [`Page`] that only the open version sees.
 #[repr(transparent)]
-pub(in crate::engine) struct OpenPage<'v>(Brand<'v>, Page);
+pub(crate) struct OpenPage<'v>(Brand<'v>, Page);
 
 /// The [`Pages`] of the open version.
-pub(in crate::engine) struct OpenPages<'v>(Brand<'v>, Pages<'v>);
+pub(crate) struct OpenPages<'v>(Brand<'v>, Pages<'v>);
 
 impl Tree {
     /// Lends the root for a change, and updates the size of the tree.
@@ -31,7 +31,7 @@ impl Tree {
     /// # Panics
     /// If the tree belongs to another version than `pages`.
     #[inline]
-    pub(in crate::engine) fn edit<T>(
+    pub(crate) fn edit<T>(
         &mut self,
         pages: &mut Pages<'_>,
         change: impl for<'v> FnOnce(&mut Option<OpenBox<'v>>, &mut OpenPages<'v>) -> T,
@@ -49,7 +49,7 @@ impl Tree {
 impl<'v> OpenBox<'v> {
     /// Returns the page for writing. Copies it first if another version may see it.
     #[inline]
-    pub(in crate::engine) fn get_mut(&mut self, pages: &mut OpenPages<'v>) -> &mut OpenPage<'v> {
+    pub(crate) fn get_mut(&mut self, pages: &mut OpenPages<'v>) -> &mut OpenPage<'v> {
         // SAFETY: the box and the pages have the same `'v`, so they belong to one version.
         let page = unsafe { self.1.get_mut(&mut pages.1) };
         // SAFETY: an `OpenPage` is a transparent wrapper. The boxes in the page belong to that version too.
@@ -60,41 +60,41 @@ impl<'v> OpenBox<'v> {
 impl<'v> OpenPage<'v> {
     /// Returns one child box for writing.
     #[inline]
-    pub(in crate::engine) fn box_mut(&mut self, at: usize) -> &mut OpenBox<'v> {
+    pub(crate) fn box_mut(&mut self, at: usize) -> &mut OpenBox<'v> {
         // SAFETY: an `OpenBox` is a transparent wrapper, and the box belongs to the version of this page.
         unsafe { &mut *ptr::from_mut(self.1.box_mut(at)).cast() }
     }
 
     /// Inserts a box at position `at`.
-    pub(in crate::engine) fn insert_box(&mut self, at: usize, page: OpenBox<'v>) {
+    pub(crate) fn insert_box(&mut self, at: usize, page: OpenBox<'v>) {
         self.1.insert_box(at, page.1);
     }
 
     /// Removes and returns a box.
-    pub(in crate::engine) fn remove_box(&mut self, at: usize) -> OpenBox<'v> {
+    pub(crate) fn remove_box(&mut self, at: usize) -> OpenBox<'v> {
         OpenBox(PhantomData, self.1.remove_box(at))
     }
 
     /// Moves the boxes from `from` on to the end of another page.
-    pub(in crate::engine) fn move_boxes(&mut self, from: usize, to: &mut Self) {
+    pub(crate) fn move_boxes(&mut self, from: usize, to: &mut Self) {
         self.1.move_boxes(from, &mut to.1);
     }
 
     /// Returns the words for writing.
     #[inline]
-    pub(in crate::engine) fn words_mut(&mut self) -> &mut [u32] {
+    pub(crate) fn words_mut(&mut self) -> &mut [u32] {
         self.1.words_mut()
     }
 }
 
 impl<'v> OpenPages<'v> {
     /// Allocates a page without boxes. The content of its words is undefined.
-    pub(in crate::engine) fn make(&mut self, boxes_max: usize, words: usize) -> OpenBox<'v> {
+    pub(crate) fn make(&mut self, boxes_max: usize, words: usize) -> OpenBox<'v> {
         OpenBox(PhantomData, self.1.make(boxes_max, words))
     }
 
     /// Removes a page from the open version, but not the pages below it.
-    pub(in crate::engine) fn retire(&mut self, page: OpenBox<'v>) {
+    pub(crate) fn retire(&mut self, page: OpenBox<'v>) {
         // SAFETY: the box and the pages have the same `'v`, so they belong to one version.
         unsafe { self.1.retire(page.1) };
     }

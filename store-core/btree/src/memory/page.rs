@@ -31,7 +31,7 @@ const PREFETCHED: usize = 10;
 
 /// A tree node: words whose meaning the tree defines, then the boxes of its child pages.
 #[repr(C)]
-pub(in crate::engine) struct Page {
+pub(crate) struct Page {
     head: Head,
     /// `words` words of four bytes, then room for `boxes_max` page boxes, of which the first `boxes` are in use. The
     /// words come first, so that every search starts in the same cache lines.
@@ -71,7 +71,7 @@ const ALL_CHANGED: (u8, u8) = (0, u8::MAX);
 /// Dropping a box does not free the page; only [`Pages::retire`] removes a page from its version. A lost box is a leak,
 /// never a use after free.
 #[repr(transparent)]
-pub(in crate::engine) struct PageBox(NonNull<Head>);
+pub(crate) struct PageBox(NonNull<Head>);
 
 // SAFETY: a page is plain memory that is not tied to a thread. Shared access only reads (invariant 2).
 unsafe impl Send for PageBox {}
@@ -138,7 +138,7 @@ impl PageBox {
 
     /// Prefetches what a search reads first: the head and the lines after it.
     #[inline]
-    pub(in crate::engine) fn prefetch(&self) {
+    pub(crate) fn prefetch(&self) {
         prefetch_lines(self.0.as_ptr().cast(), PREFETCHED);
     }
 
@@ -184,7 +184,7 @@ impl Deref for PageBox {
 impl Page {
     /// Returns the boxes of the child pages.
     #[inline]
-    pub(in crate::engine) fn boxes(&self) -> &[PageBox] {
+    pub(crate) fn boxes(&self) -> &[PageBox] {
         let boxes = usize::from(self.head.boxes);
         // SAFETY: from there on, the body has `boxes_max` cells. The first `boxes` cells hold page boxes, which have the
         // size and alignment of a cell.
@@ -208,7 +208,7 @@ impl Page {
 
     /// Returns the maximum number of child boxes.
     #[inline]
-    pub(in crate::engine) fn boxes_max(&self) -> usize {
+    pub(crate) fn boxes_max(&self) -> usize {
         usize::from(self.head.boxes_max)
     }
 
@@ -274,7 +274,7 @@ impl Page {
 
     /// Returns the words.
     #[inline]
-    pub(in crate::engine) fn words(&self) -> &[u32] {
+    pub(crate) fn words(&self) -> &[u32] {
         // SAFETY: a cell has room for two words, all bytes of a page are initialized, and the page was allocated for this
         // many words.
         unsafe { slice::from_raw_parts(self.body.as_ptr().cast(), self.head.words as usize) }
@@ -297,7 +297,7 @@ pub(super) struct Owner {
 }
 
 /// Allocates and frees pages while one version is open.
-pub(in crate::engine) struct Pages<'a> {
+pub(crate) struct Pages<'a> {
     pub(super) pool: &'a mut Pool,
     /// Stamp of the open version.
     pub(super) stamp: Stamp,

@@ -54,7 +54,7 @@ impl Pool {
     }
 
     /// Lets the pool use regions from this size of its pages on.
-    #[cfg(test)]
+    #[cfg(feature = "testing")]
     pub(super) const fn use_regions_from(&mut self, large_bytes: usize) {
         self.large_bytes = large_bytes;
     }
@@ -184,10 +184,8 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "only Linux has regions")]
     fn a_small_table_has_no_region() {
-        if !proposer_testing::is_linux_or_skip() {
-            return;
-        }
         let (mut pool, pages) = filled(LARGE_BYTES - PAGE);
         assert_eq!(pool.regions.len(), 0);
         release(&mut pool, pages, PAGE);
@@ -195,10 +193,8 @@ mod tests {
 
     /// The first pages that are freed come from all regions, and the pool keeps them for reuse.
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "only Linux has regions")]
     fn a_table_that_shrinks_returns_its_regions() {
-        if !proposer_testing::is_linux_or_skip() {
-            return;
-        }
         let (mut pool, mut pages) = filled(LARGE_BYTES - PAGE + 3 * REGION);
         let expected = if cfg!(feature = "no-huge-pages") {
             0

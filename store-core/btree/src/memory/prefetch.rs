@@ -11,7 +11,7 @@ const VALUE_BYTES_MAX: usize = 4 * LINE;
 
 /// Prefetches a value that will be copied or dropped soon.
 #[inline]
-pub(in crate::engine) fn prefetch_whole<T: ?Sized>(value: &T) {
+pub fn prefetch_whole<T: ?Sized>(value: &T) {
     prefetch_bytes(
         ptr::from_ref(value).cast(),
         size_of_val(value).clamp(1, VALUE_BYTES_MAX),
@@ -20,7 +20,7 @@ pub(in crate::engine) fn prefetch_whole<T: ?Sized>(value: &T) {
 
 /// Prefetches the beginning of a range, which need not be allocated.
 #[inline]
-pub(in crate::engine) fn prefetch_address(address: u64, len: usize) {
+pub fn prefetch_address(address: u64, len: usize) {
     if let Ok(address) = usize::try_from(address) {
         prefetch_bytes(ptr::without_provenance(address), len.min(VALUE_BYTES_MAX));
     }
@@ -48,7 +48,7 @@ pub(super) fn prefetch_lines(first: *const u8, lines: usize) {
 #[inline]
 fn prefetch_bytes(first: *const u8, len: usize) {
     prefetch_lines(first, len.div_ceil(LINE));
-    prefetch_line(first.wrapping_add(len - 1));
+    prefetch_line(first.wrapping_add(len.wrapping_sub(1)));
 }
 
 #[inline]

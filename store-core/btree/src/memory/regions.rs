@@ -103,7 +103,7 @@ impl Regions {
 }
 
 /// Asks the system to back a large array from the allocator with huge pages. Call it before the array is first written.
-pub(in crate::engine) fn prefer_huge_pages<T>(array: &mut [T]) {
+pub fn prefer_huge_pages<T>(array: &mut [T]) {
     let start = array.as_mut_ptr().cast::<u8>();
     let before = start.addr().wrapping_neg() % REGION;
     let size = size_of_val(array).saturating_sub(before) / REGION * REGION;
@@ -178,12 +178,10 @@ mod tests {
 
         /// Each block is marked at both ends, and the blocks and gaps must cover the regions exactly.
         #[test]
+        #[cfg_attr(not(target_os = "linux"), ignore = "only Linux has regions")]
         fn blocks_never_overlap_and_empty_regions_are_unmapped(
             steps in prop::collection::vec((1..=8_usize, prop::option::weighted(0.4, any::<prop::sample::Index>())), 1..200),
         ) {
-            if !proposer_testing::is_linux_or_skip() {
-                return Ok(());
-            }
             let (mut regions, mut blocks) = (Regions::default(), Vec::new());
             let release = |regions: &mut Regions, (block, size, mark): (NonNull<u8>, usize, u8)| {
                 // SAFETY: the block is in use, and has this size.

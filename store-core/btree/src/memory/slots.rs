@@ -14,7 +14,7 @@ use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 use std::sync::Arc;
 
-use crate::engine::page_reads::count_page_read;
+use crate::page_reads::count_page_read;
 
 use super::dead::DeadRow;
 use super::page::{Owner, Page, PageBox, Since, Stamp};
@@ -34,8 +34,8 @@ const HEIGHT_LARGE: u32 = 3;
 /// Marks the end of the free list.
 const NONE: u32 = u32::MAX;
 
-/// The array in one version.
-pub(in crate::engine) struct Slots<O> {
+/// The array that owns the objects of a table, in one version. An object keeps its slot number as long as it lives.
+pub struct Slots<O> {
     root: Option<PageBox>,
     owner: Owner,
     /// Number of levels above the leaves.
@@ -44,7 +44,7 @@ pub(in crate::engine) struct Slots<O> {
     end: u32,
     free: u32,
     /// Size of its pages in bytes.
-    pub(in crate::engine) bytes: usize,
+    pub bytes: usize,
     of: PhantomData<Arc<O>>,
 }
 
@@ -94,14 +94,18 @@ impl<O> Default for Slots<O> {
 
 impl<O> Slots<O> {
     /// Returns the object in a slot that an index refers to.
+    ///
+    /// # Panics
+    /// If the slot is not in use.
     #[inline]
-    pub(in crate::engine) fn get(&self, slot: u32) -> &Arc<O> {
+    #[must_use]
+    pub fn get(&self, slot: u32) -> &Arc<O> {
         self.entry(slot, self.height).object()
     }
 
     /// Prefetches the page of a slot and its parent, because a change will copy them. The slot need not exist.
     #[inline]
-    pub(in crate::engine) fn prefetch(&self, slot: u32) {
+    pub fn prefetch(&self, slot: u32) {
         let Some(mut page) = self.root.as_ref().filter(|_| slot < self.end) else {
             return;
         };
@@ -114,7 +118,8 @@ impl<O> Slots<O> {
     }
 
     /// Returns the object in a slot, if the slot exists and is in use.
-    pub(in crate::engine) fn find(&self, slot: u32) -> Option<&Arc<O>> {
+    #[must_use]
+    pub fn find(&self, slot: u32) -> Option<&Arc<O>> {
         let exists = slot < self.end;
         exists.then(|| self.entry(slot, self.height).0.as_deref())?
     }
@@ -123,11 +128,10 @@ impl<O> Slots<O> {
     ///
     /// Slots and objects are scattered over memory. This function never reads an object, so the CPU can load many of them
     /// in parallel.
-    pub(in crate::engine) fn get_all<'a, const N: usize>(
-        &'a self,
-        slots: &[u32],
-        out: &mut [Option<&'a Arc<O>>; N],
-    ) {
+    ///
+    /// # Panics
+    /// If a slot is not in use.
+    pub fn get_all<'a, const N: usize>(&'a self, slots: &[u32], out: &mut [Option<&'a Arc<O>>; N]) {
         // With a constant height, the compiler unrolls the lookup to a few shifts and loads.
         match self.height {
             0 => self.get_all_at::<0, N>(slots, out),
@@ -180,11 +184,7 @@ impl<O> Slots<O> {
     }
 
     /// Stores an object in a free slot and returns the slot. Returns `None` if all 2^32 - 1 slots are in use.
-    pub(in crate::engine) fn insert(
-        &mut self,
-        writer: &mut PageWriter<'_, O>,
-        object: Arc<O>,
-    ) -> Option<u32> {
+    pub(crate) fn insert(&mut self, writer: &mut PageWriter<'_, O>, object: Arc<O>) -> Option<u32> {
         let slot = if self.free == NONE {
             self.end
         } else {
@@ -212,37 +212,40 @@ impl<O> Slots<O> {
     }
 
     /// Replaces the object in a used slot and returns the old one.
-    pub(in crate::engine) fn replace(
+    pub(crate) fn replace(
         &mut self,
         writer: &mut PageWriter<'_, O>,
         slot: u32,
         object: Arc<O>,
     ) -> Arc<O> {
         let stamp = writer.pages.stamp;
-        self.exchange(writer, slot, Entry::of(object), stamp)
+        self.exchange(writer, slot, Some(object), stamp)
     }
 
     /// Frees a used slot and returns its object.
-    pub(in crate::engine) fn remove(
-        &mut self,
-        writer: &mut PageWriter<'_, O>,
-        slot: u32,
-    ) -> Arc<O> {
-        let next = std::mem::replace(&mut self.free, slot);
-        self.exchange(writer, slot, Entry::FREE, next.into())
+    pub(crate) fn remove(&mut self, writer: &mut PageWriter<'_, O>, slot: u32) -> Arc<O> {
+        let object = self.exchange(writer, slot, None, self.free.into());
+        self.free = slot;
+        object
     }
 
+    /// Replaces or removes the object in a used slot. For any other slot, it panics and changes no entry.
     #[inline]
     fn exchange(
         &mut self,
         writer: &mut PageWriter<'_, O>,
         slot: u32,
-        new: Entry<O>,
+        new: Option<Arc<O>>,
         new_born: Stamp,
     ) -> Arc<O> {
+        // Beyond the end, a reused page contains arbitrary data.
+        assert!(slot < self.end, "index entries refer only to used slots");
         let parent_stamp = writer.pages.parent_stamp;
         let (entry, born) = self.slot_mut(writer, slot);
-        let object = std::mem::replace(entry, new).0.expect(IN_USE);
+        let object = entry.0.take().expect(IN_USE);
+        if let Some(new) = new {
+            *entry = Entry::of(new);
+        }
         let born = std::mem::replace(born, new_born);
         if born > parent_stamp {
             // No other version sees the object: the caller gets the table's strong count.

@@ -1,30 +1,30 @@
 //! The content of one version of a table.
 
-use crate::engine::page_reads::count_page_read;
+use crate::page_reads::count_page_read;
 
 use super::page::{Owner, PageBox, Since, Stamp};
 use super::slots::Slots;
 
-/// A tree of pages in one version. `tree.rs` defines its content.
-pub(in crate::engine) struct Tree {
+/// A B+tree that maps byte keys to slots, in one version.
+pub struct Tree {
     pub(super) root: Option<PageBox>,
     pub(super) owner: Owner,
     /// Number of entries.
-    pub(in crate::engine) len: usize,
+    pub len: usize,
     /// Number of entries beyond the first one of each object. The table counts them.
-    pub(in crate::engine) repeats: usize,
+    pub repeats: usize,
     /// Size of its pages in bytes.
-    pub(in crate::engine) bytes: usize,
+    pub bytes: usize,
 }
 
 /// The content of one version of a table.
-pub(in crate::engine) struct TableVersion<O> {
-    pub(in crate::engine) slots: Slots<O>,
-    pub(in crate::engine) trees: Vec<Tree>,
+pub(crate) struct TableVersion<O> {
+    pub(crate) slots: Slots<O>,
+    pub(crate) trees: Vec<Tree>,
 }
 
 impl Tree {
-    pub(in crate::engine) const fn new() -> Self {
+    pub(crate) const fn new() -> Self {
         Self {
             root: None,
             owner: Owner { table: 0, stamp: 0 },
@@ -40,7 +40,7 @@ impl Tree {
     }
 
     #[inline]
-    pub(in crate::engine) const fn root(&self) -> Option<&PageBox> {
+    pub(crate) const fn root(&self) -> Option<&PageBox> {
         self.root.as_ref()
     }
 }

@@ -23,7 +23,7 @@ use std::collections::VecDeque;
 use std::mem::ManuallyDrop;
 use std::sync::{Arc, PoisonError};
 
-use crate::wait::sync::{Mutex, MutexGuard, lock};
+use crate::sync::{Mutex, MutexGuard, lock};
 
 use super::dead::{Dead, DeadRow};
 use super::page::{PageBox, Pages, Since, Stamp};
@@ -38,7 +38,7 @@ const DEAD_AT_ONCE: usize = 256;
 const DEAD_PER_FORK: usize = 64;
 
 /// Owner of one version of a table.
-pub(in crate::engine) struct VersionHandle<O> {
+pub struct VersionHandle<O> {
     shared: Arc<SharedVersions<O>>,
     id: u32,
     stamp: Stamp,
@@ -46,7 +46,7 @@ pub(in crate::engine) struct VersionHandle<O> {
 }
 
 /// Write access to a version. Holds the lock on the table's memory, so that versions change one at a time.
-pub(in crate::engine) struct WriteGuard<'a, O> {
+pub struct WriteGuard<'a, O> {
     versions: MutexGuard<'a, Versions<O>>,
     content: &'a mut TableVersion<O>,
     id: u32,
@@ -54,20 +54,20 @@ pub(in crate::engine) struct WriteGuard<'a, O> {
 }
 
 /// What a change needs besides the content of the version.
-pub(in crate::engine) struct PageWriter<'a, O> {
-    pub(in crate::engine) pages: Pages<'a>,
+pub(crate) struct PageWriter<'a, O> {
+    pub(crate) pages: Pages<'a>,
     pub(super) dead_rows: &'a mut Vec<DeadRow<O>>,
 }
 
 /// Memory used by all versions of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::engine) struct Usage {
+pub struct Usage {
     /// Pages in use.
-    pub(in crate::engine) pages: usize,
+    pub pages: usize,
     /// Size of these pages in bytes.
-    pub(in crate::engine) bytes: usize,
+    pub bytes: usize,
     /// Versions that are alive or wait to be freed.
-    pub(in crate::engine) versions: usize,
+    pub versions: usize,
 }
 
 /// State shared by all versions of a table.
@@ -110,7 +110,8 @@ struct Record<O> {
 
 impl<O> VersionHandle<O> {
     /// Creates the first version of a table, with empty trees.
-    pub(in crate::engine) fn new(trees: usize) -> Self {
+    #[must_use]
+    pub fn new(trees: usize) -> Self {
         let mut versions = Versions {
             pool: Pool::new(),
             records: Vec::new(),
@@ -137,7 +138,7 @@ impl<O> VersionHandle<O> {
     }
 
     /// Returns the content of the version.
-    pub(in crate::engine) const fn content(&self) -> &TableVersion<O> {
+    pub(crate) const fn content(&self) -> &TableVersion<O> {
         &self.content
     }
 
@@ -145,7 +146,7 @@ impl<O> VersionHandle<O> {
     ///
     /// This may drop objects. If such a drop panics, nothing has changed.
     #[inline(never)]
-    pub(in crate::engine) fn write(&mut self) -> WriteGuard<'_, O> {
+    pub fn write(&mut self) -> WriteGuard<'_, O> {
         let mut versions = self.shared.lock();
         if versions.is_shared(&self.shared, self.id) {
             // Forks of this version must keep what they see, so continue as a new fork.
@@ -171,7 +172,8 @@ impl<O> VersionHandle<O> {
 
     /// Returns a new version with the same content.
     #[inline(never)]
-    pub(in crate::engine) fn fork(&self) -> Self {
+    #[must_use]
+    pub fn fork(&self) -> Self {
         let mut versions = self.shared.lock();
         let budget = DEAD_PER_FORK + 2 * versions.records[self.id as usize].own_dead();
         versions.collect(&self.shared, budget);
@@ -193,14 +195,15 @@ impl<O> VersionHandle<O> {
     }
 
     /// Frees all memory that no version uses.
-    pub(in crate::engine) fn collect(&self) {
+    pub fn collect(&self) {
         let mut versions = self.shared.lock();
         versions.collect(&self.shared, usize::MAX);
         drop_garbage(versions);
     }
 
     /// Returns the memory used by all versions of the table.
-    pub(in crate::engine) fn usage(&self) -> Usage {
+    #[must_use]
+    pub fn usage(&self) -> Usage {
         let versions = self.shared.lock();
         Usage {
             pages: versions.pool.pages,
@@ -210,14 +213,15 @@ impl<O> VersionHandle<O> {
     }
 
     /// Lets the table keep its pages in regions from this size on.
-    #[cfg(test)]
-    pub(in crate::engine) fn use_regions_from(&self, bytes: usize) {
+    #[cfg(feature = "testing")]
+    pub fn use_regions_from(&self, bytes: usize) {
         self.shared.lock().pool.use_regions_from(bytes);
     }
 
     /// Returns the number of pages and of objects on the dead list of this version.
-    #[cfg(test)]
-    pub(in crate::engine) fn dead(&self) -> (usize, usize) {
+    #[cfg(feature = "testing")]
+    #[must_use]
+    pub fn dead(&self) -> (usize, usize) {
         let dead = &self.shared.lock().records[self.id as usize].dead;
         (dead.pages.len(), dead.rows.len())
     }
@@ -235,7 +239,8 @@ impl<O> Drop for VersionHandle<O> {
 
 impl<O> WriteGuard<'_, O> {
     /// Returns the content, and what a change needs besides it.
-    pub(in crate::engine) fn parts(&mut self) -> (&mut TableVersion<O>, PageWriter<'_, O>) {
+    #[inline]
+    pub(crate) fn parts(&mut self) -> (&mut TableVersion<O>, PageWriter<'_, O>) {
         let versions = &mut *self.versions;
         let parent_stamp = versions.parent_stamp(self.id);
         let dead = &mut versions.records[self.id as usize].dead;

@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
-use crate::engine::memory::{Tree, VersionHandle};
+use crate::memory::{Tree, VersionHandle};
 
 fn with_a_page() -> VersionHandle<u8> {
     let mut version = VersionHandle::new(1);

@@ -5,10 +5,10 @@ use std::ops::Bound;
 
 use proptest::prelude::*;
 
-use crate::engine::btree::check::check_tree;
-use crate::engine::btree::scan::Scan;
-use crate::engine::btree::tree::{Addition, FullKeys};
-use crate::engine::memory::{Tree, VersionHandle};
+use crate::btree::check::check_tree;
+use crate::btree::scan::Scan;
+use crate::btree::tree::{Addition, FullKeys};
+use crate::memory::{Tree, VersionHandle};
 
 type Model = BTreeMap<Vec<u8>, u32>;
 

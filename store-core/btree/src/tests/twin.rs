@@ -3,6 +3,8 @@
 
 #![expect(
     clippy::duplicate_mod,
+    clippy::unused_self,
+    unreachable_pub,
     reason = "the included sources are the same for both twins"
 )]
 
@@ -23,12 +25,12 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use safe_memory as memory;
 
-use crate::engine::{self, page_reads};
+use crate::page_reads;
 
 /// The keys by slot.
 struct Keys(Vec<Vec<u8>>);
 
-impl engine::btree::tree::FullKeys for Keys {
+impl crate::btree::tree::FullKeys for Keys {
     fn for_each_key(&self, slot: u32, visit: &mut dyn FnMut(&[u8])) {
         visit(&self.0[slot as usize]);
     }
@@ -55,11 +57,11 @@ macro_rules! dump {
     };
 }
 
-dump!(dump, engine::memory::Page, engine::btree::tree::node);
+dump!(dump, crate::memory::Page, crate::btree::tree::node);
 dump!(dump_twin, memory::Page, tree::node);
 
 struct Pair {
-    ours: engine::memory::VersionHandle<u32>,
+    ours: crate::memory::VersionHandle<u32>,
     twin: memory::VersionHandle<u32>,
     /// For each used slot, whether the tree contains its key.
     slots: Vec<u32>,
@@ -83,7 +85,7 @@ impl Pair {
         let (content, mut writer) = guard.parts();
         let slot = content.slots.insert(&mut writer, Arc::new(value)).unwrap();
         let key = &keys.0[slot as usize];
-        let new = engine::btree::tree::Addition {
+        let new = crate::btree::tree::Addition {
             key,
             slot,
             min_prefix_len: 0,
@@ -169,7 +171,7 @@ proptest! {
             [head, number.to_be_bytes()[..3].to_vec(), at.to_be_bytes().to_vec()].concat()
         }).collect());
         let mut versions = vec![Pair {
-            ours: engine::memory::VersionHandle::new(1),
+            ours: crate::memory::VersionHandle::new(1),
             twin: memory::VersionHandle::new(1),
             slots: Vec::new(),
         }];

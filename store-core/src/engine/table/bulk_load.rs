@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::{iter, thread};
 
 use proposer::ahead::Ahead;
+use store_btree::{SortedKeys, temporary_array};
 
-use crate::engine::btree::sorted_keys::{SortedKeys, temporary_array};
-use crate::engine::memory::{TableVersion, Tree};
 use crate::engine::read_ahead::{self, Part};
 use crate::object::Object;
 use crate::object::error::CreateError;
@@ -91,7 +90,6 @@ impl<O: Object> Table<O> {
     /// Stores objects in the slots of an empty table, and builds its primary tree.
     fn put_all(&mut self, objects: &[(u32, &Arc<O>)], primary: &SortedKeys) {
         let mut guard = self.version.write();
-        let (TableVersion { slots, trees }, mut writer) = guard.parts();
         self.hints.fit(objects.len());
         for (at, (expected, object)) in objects.iter().enumerate() {
             if let Some((_, later)) = objects.get(at + 8) {
@@ -101,21 +99,19 @@ impl<O: Object> Table<O> {
             }
             self.hints
                 .record::<O>(primary.get(at).bytes, *expected, object);
-            let slot = slots.insert(&mut writer, Arc::clone(object));
+            let slot = guard.insert_object(Arc::clone(object));
             assert!(
                 slot == Some(*expected),
                 "an empty table assigns its slots in order"
             );
         }
-        trees[PRIMARY] = Tree::build(primary, &mut writer.pages);
+        guard.build_tree(PRIMARY, primary);
     }
 
     /// Builds the tree of an index, which must be empty.
     #[inline(never)]
     pub(super) fn build_index(&mut self, index: usize, keys: &SortedKeys) {
-        let mut guard = self.version.write();
-        let (TableVersion { trees, .. }, mut writer) = guard.parts();
-        trees[1 + index] = Tree::build(keys, &mut writer.pages);
+        self.version.write().build_tree(1 + index, keys);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Checks the invariants of a table by reading all of it.
 
-use crate::engine::btree::check::check_tree;
+use store_btree::check_tree;
+
 use crate::engine::table_view::{Share, TableView};
 use crate::object::Object;
 use crate::object::key::key_set::KeySet;

@@ -1,8 +1,7 @@
 //! Recomputes complete keys from the objects, because the trees store only prefixes.
 
-use crate::engine::btree::node::HEAD;
-use crate::engine::btree::tree::{Addition, FullKeys};
-use crate::engine::memory::{PageWriter, Slots, Tree};
+use store_btree::{Addition, FullKeys, HEAD, Slots, WriteGuard};
+
 use crate::engine::table_view::PRIMARY_PREFIX_MIN;
 use crate::object::Object;
 use crate::object::index::IndexDef;
@@ -89,16 +88,10 @@ pub(super) const fn min_prefix_len<O>(
 /// Inserts a key of an object into the tree of its index.
 pub(super) fn insert_entry<O: Object>(
     def: &TableDef<O>,
-    slots: &Slots<O>,
-    trees: &mut [Tree],
-    writer: &mut PageWriter<'_, O>,
+    guard: &mut WriteGuard<'_, O>,
     pending: PendingKey<'_>,
 ) {
-    let full = ObjectKeys {
-        slots,
-        index: Some(&def.indexes[pending.index]),
-        pending: Some(pending),
-    };
+    let index_def = Some(&*def.indexes[pending.index]);
     let PendingKey {
         index,
         key,
@@ -107,23 +100,28 @@ pub(super) fn insert_entry<O: Object>(
         ..
     } = pending;
     let (primary, count) = (keys.primary().len(), keys.count(index));
-    let min_prefix_len = min_prefix_len(full.index, key.len(), primary, count);
-    trees[1 + index].insert(
-        &mut writer.pages,
-        Addition {
-            key,
-            slot,
-            min_prefix_len,
-        },
-        &full,
-    );
+    let min_prefix_len = min_prefix_len(index_def, key.len(), primary, count);
+    let new = Addition {
+        key,
+        slot,
+        min_prefix_len,
+    };
+    guard.insert_key(1 + index, new, &|slots, slot, visit| {
+        let full = ObjectKeys {
+            slots,
+            index: index_def,
+            pending: Some(pending),
+        };
+        full.for_each_key(slot, visit);
+    });
 }
 
 /// Notes in the trees that an object's keys have changed.
-pub(super) fn count_repeats(trees: &mut [Tree], old_keys: &KeySet, keys: &KeySet) {
-    old_keys
-        .repeats()
-        .for_each(|index| trees[1 + index].repeats -= 1);
-    keys.repeats()
-        .for_each(|index| trees[1 + index].repeats += 1);
+pub(super) fn count_repeats<O>(guard: &mut WriteGuard<'_, O>, old_keys: &KeySet, keys: &KeySet) {
+    for index in old_keys.repeats() {
+        *guard.repeats_mut(1 + index) -= 1;
+    }
+    for index in keys.repeats() {
+        *guard.repeats_mut(1 + index) += 1;
+    }
 }

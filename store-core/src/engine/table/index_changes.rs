@@ -1,9 +1,7 @@
 //! Adding, replacing and removing indexes of a table in use.
 
-use std::mem;
 use std::sync::Arc;
 
-use crate::engine::memory::{TableVersion, Tree};
 use crate::object::Object;
 use crate::object::error::CreateError;
 use crate::object::index::{Index, IndexDef};
@@ -55,7 +53,7 @@ impl<O: Object> Table<O> {
         let mut def = TableDef::clone(&self.def);
         def.indexes.push(Arc::clone(index));
         // First, because it can panic.
-        self.version.write().parts().0.trees.push(Tree::new());
+        self.version.write().add_tree();
         self.def = Arc::new(def);
         self.build_index(at, &keys);
         Ok(())
@@ -88,9 +86,7 @@ impl<O: Object> Table<O> {
             def.indexes[at] = index;
             let mut guard = self.version.write();
             self.def = Arc::new(def);
-            let (TableVersion { trees, .. }, mut writer) = guard.parts();
-            let tree = Tree::build(&keys, &mut writer.pages);
-            mem::replace(&mut trees[1 + at], tree).clear(&mut writer.pages);
+            guard.build_tree(1 + at, &keys);
         }
         Ok(!Arc::ptr_eq(&before, &self.def))
     }
@@ -106,8 +102,7 @@ impl<O: Object> Table<O> {
         def.indexes.remove(at);
         let mut guard = self.version.write();
         self.def = Arc::new(def);
-        let (TableVersion { trees, .. }, mut writer) = guard.parts();
-        trees.remove(1 + at).clear(&mut writer.pages);
+        guard.remove_tree(1 + at);
         true
     }
 }

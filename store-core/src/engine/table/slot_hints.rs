@@ -16,7 +16,8 @@ use std::ptr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use crate::engine::memory::{prefer_huge_pages, prefetch_address, prefetch_whole};
+use store_btree::{prefer_huge_pages, prefetch_address, prefetch_whole};
+
 use crate::object::Object;
 use crate::wait::sync::{Mutex, lock};
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::engine::btree::node::HEAD;
-use crate::engine::btree::sorted_keys::SortedKeys;
+use store_btree::{HEAD, SortedKeys};
+
 use crate::engine::read_ahead::{Part, of_object};
 use crate::object::error::CreateError;
 use crate::object::index::IndexDef;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
+use store_btree::testing::{self, count_page_reads};
+
 use crate::engine::Table;
-use crate::engine::btree::tree::is_leaf;
-use crate::engine::page_reads::count_page_reads;
 use crate::object::query::Query;
 
 use super::table::{BY_GROUP, BY_NAME, Thing, thing};
@@ -22,13 +22,7 @@ fn table(things: usize, alive: &Arc<AtomicUsize>) -> Table<Thing> {
 
 /// Returns the height of the tree of an index, or of the primary tree for `None`.
 fn height(table: &Table<Thing>, index: Option<usize>) -> usize {
-    let mut page = table.tree(index).root().unwrap();
-    let mut height = 1;
-    while !is_leaf(page) {
-        page = &page.boxes()[0];
-        height += 1;
-    }
-    height
+    testing::height(table.tree(index))
 }
 
 /// A rollback that read every page below a copied one would give the same result, only slower. So this test counts.
@@ -51,7 +45,7 @@ fn a_rollback_reads_only_changed_pages() {
             drop(open);
             let visits = count_page_reads(|| held.collect());
             assert!(
-                (1..=bound).contains(&visits),
+                (usize::from(testing::COUNTS_PAGE_READS)..=bound).contains(&visits),
                 "{what} of {things}: {visits} page reads, but the paths have {bound} pages"
             );
         };

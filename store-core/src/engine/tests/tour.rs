@@ -5,9 +5,10 @@ use std::sync::atomic::AtomicUsize;
 #[cfg(not(feature = "safe-memory"))]
 use std::sync::atomic::Ordering;
 
+use store_btree::testing::root_words;
+
 use super::table::{Thing, thing};
 use crate::engine::Table;
-use crate::engine::memory::bytes;
 
 fn check_documented(lines: &[String]) {
     let lines = format!("//! {}\n", lines.join("\n//! "));
@@ -28,9 +29,8 @@ fn table(alive: &Arc<AtomicUsize>) -> Table<Thing> {
 
 /// Shows the leaf of the index by name, byte by byte. It must not have a prefix.
 fn leaf(things: &Table<Thing>) -> Vec<String> {
-    let page = things.tree(Some(0)).root().unwrap();
-    let words = page.words();
-    let page = bytes(words);
+    let words = root_words(things.tree(Some(0)));
+    let page: Vec<u8> = words.iter().flat_map(|word| word.to_ne_bytes()).collect();
     let (len, room, first_tail) = (words[0] & 0xffff, words[0] >> 16, words[2]);
     assert_eq!(words[1], 0, "the first keys have nothing in common");
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
@@ -91,7 +91,7 @@ fn updates_copy_and_free_these_pages() {
     };
     // The addresses of the leaves of both trees.
     let leaves = |things: &Table<Thing>| {
-        [None, Some(0)].map(|index| things.tree(index).root().unwrap().words().as_ptr())
+        [None, Some(0)].map(|index| root_words(things.tree(index)).as_ptr())
     };
     let [by_id, by_name] = leaves(&snapshot);
 

@@ -1,0 +1,8 @@
+//! Tests of the tree against a plain map, and of the memory against its safe twin and against misuse.
+
+mod misuse;
+#[cfg(not(feature = "safe-memory"))]
+mod owners;
+mod tree;
+#[cfg(not(feature = "safe-memory"))]
+mod twin;

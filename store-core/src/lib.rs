@@ -76,6 +76,8 @@
 //! - `store-core/statehouse/guides/agents.md`
 //! - `store-objects/README.md`
 
+#![forbid(unsafe_code)]
+
 #[cfg(feature = "derive")]
 pub mod guides;
 

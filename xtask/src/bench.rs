@@ -23,6 +23,7 @@ const CRITERION: &[Program<'static>] = &[
     ("proposer-journal", "commit"),
     ("proposer-postgres", "commit"),
     ("proposer-raft", "commit"),
+    ("store-btree", "tree"),
     ("store-core", "store"),
     ("store-objects", "objects"),
     ("controlapi", "control"),

@@ -15,10 +15,11 @@ use crate::workspace::{Metadata, root};
 use crate::{markdown, readme_program};
 
 /// The generic crates that other projects take, each before those that depend on it.
-const GENERIC: [&str; 5] = [
+const GENERIC: [&str; 6] = [
     "watch-queue",
     "proposer",
     "proposer-journal",
+    "store-btree",
     "store-derive",
     "store-core",
 ];
@@ -115,7 +116,7 @@ pub(crate) fn run() -> Result<()> {
     )?;
     // A check finds a file that a package lacks, and costs less than a build. The examples run as documentation tests.
     in_project(
-        "check --bin watch-queue --bin proposer --bin proposer-journal --bin store-core --bin store-objects --bin statehouse --bin controlapi",
+        "check --bin watch-queue --bin proposer --bin proposer-journal --bin store-btree --bin store-core --bin store-objects --bin statehouse --bin controlapi",
     )?;
     in_project("check --package one-crate")?;
     readme_program::check()
@@ -178,6 +179,7 @@ proposer-journal = \"*\"
 serde = { version = \"1\", features = [\"derive\"] }
 serde_json = \"1\"
 statehouse = \"*\"
+store-btree = \"*\"
 store-core = { version = \"*\", features = [\"derive\", \"stream\"] }
 store-objects = \"*\"
 tempfile = \"3\"

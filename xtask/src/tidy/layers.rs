@@ -16,7 +16,11 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("proposer-journal", &["proposer"]),
     ("watch-queue", &[]),
     ("store-derive", &[]),
-    ("store-core", &["proposer", "watch-queue", "store-derive"]),
+    ("store-btree", &[]),
+    (
+        "store-core",
+        &["proposer", "watch-queue", "store-btree", "store-derive"],
+    ),
     ("proposer-postgres", &["proposer"]),
     ("proposer-raft", &["proposer", "proposer-journal"]),
     ("store-service", &["proposer", "store-core"]),

@@ -53,7 +53,7 @@ pub(super) fn run(seconds: u32, target: &str) -> Result<()> {
     fuzz(seconds, target)?.run().with_context(|| {
         format!(
             "an input of `{target}` failed; it lies in {}\n    \
-             to keep it as a test: move it to {} and run cargo test --package store-core --test corpus",
+             to keep it as a test: move it to {} and run cargo test --package store-core --test store corpus",
             failed(target),
             kept(target)
         )

@@ -1,87 +1,58 @@
 //! `cargo xtask ci deny` checks licences and sources of all dependencies, and that none of ours has the version `*`.
 //!
-//! It reads the allowed licences from `deny.toml`, but needs no `cargo-deny`. It does not check advisories: they need the
-//! network, and a new one would break the build without a change of ours.
+//! `cargo-deny` applies the rules of `deny.toml`. The step does not check advisories: a new one would break the build without a change
+//! of ours.
 
-use std::fs;
+use std::env;
 
-use anyhow::{Context as _, Result, ensure};
-use serde::Deserialize;
+use anyhow::{Result, ensure};
 
-use crate::workspace::{Metadata, root};
+use crate::command_line::CommandLine;
+use crate::workspace::Metadata;
 
-const CRATES_IO: &str = "registry+https://github.com/rust-lang/crates.io-index";
-
-#[derive(Deserialize)]
-struct Policy {
-    licenses: Licences,
-}
-
-#[derive(Deserialize)]
-struct Licences {
-    allow: Vec<String>,
-    exceptions: Vec<Exception>,
-}
-
-#[derive(Deserialize)]
-struct Exception {
-    #[serde(rename = "crate")]
-    package: String,
-    allow: Vec<String>,
-}
-
-/// Checks the packages that any feature needs on this platform.
+/// Checks the packages that any feature needs on any platform. Without `cargo-deny`, checks only the versions, and says so.
 ///
 /// # Errors
-/// If a package breaks a rule. The error lists all of them.
+/// If a package breaks a rule, or if `cargo-deny` is missing and `TESTS_REQUIRE` demands it.
 pub(crate) fn run() -> Result<()> {
-    let text = fs::read_to_string(root().join("deny.toml"))?;
-    let policy: Policy = toml::from_str(&text).context("failed to read deny.toml")?;
-    let metadata = Metadata::read_with(&["--all-features"])?;
-    let problems = problems(&metadata, &policy.licenses);
+    require_versions(&Metadata::read()?)?;
+    let required = env::var("TESTS_REQUIRE").unwrap_or_default();
+    let is_required = required
+        .split(',')
+        .any(|name| matches!(name, "cargo-deny" | "all"));
+    if let Err(missing) = require_program() {
+        ensure!(!is_required, missing);
+        println!("skipped: {missing}");
+        return Ok(());
+    }
+    CommandLine::parse("cargo deny --locked check licenses sources")?.run()
+}
+
+/// Fails if `cargo-deny` is not installed.
+pub(crate) fn require_program() -> Result<()> {
     ensure!(
-        problems.is_empty(),
-        "deny.toml does not allow:\n    {}",
-        problems.join("\n    ")
+        CommandLine::parse("cargo deny --version")?.succeeds(),
+        "the check of licences and sources needs the program `cargo-deny` (cargo install --locked cargo-deny)"
     );
-    println!("{} packages are allowed", metadata.packages.len());
     Ok(())
 }
 
-fn problems(metadata: &Metadata, licences: &Licences) -> Vec<String> {
-    let mut problems = Vec::new();
-    for package in &metadata.packages {
-        let name = &package.name;
-        let exceptions = licences.exceptions.iter().filter(|it| it.package == *name);
-        let allowed = exceptions.flat_map(|it| &it.allow).chain(&licences.allow);
-        let allowed: Vec<_> = allowed.map(String::as_str).collect();
-        let licence = package.license.as_deref().unwrap_or("none");
-        if !satisfies(licence, &allowed) {
-            problems.push(format!("{name}: licence {licence}"));
-        }
-        if let Some(source) = package.source.as_ref().filter(|it| *it != CRATES_IO) {
-            problems.push(format!("{name}: source {source}"));
-        }
-    }
-    for dependency in metadata.members().flat_map(|member| &member.dependencies) {
-        if dependency.req == "*" && metadata.members().all(|it| it.name != dependency.name) {
-            problems.push(format!("{}: version *", dependency.name));
-        }
-    }
-    problems
-}
-
-/// Returns whether the allowed licences satisfy an SPDX expression. `/` is an old spelling of `OR`; `+` means "or later".
-fn satisfies(expression: &str, allowed: &[&str]) -> bool {
-    if let Some((start, end)) = expression.split_once(')')
-        && let Some((start, innermost)) = start.rsplit_once('(')
-    {
-        let value = satisfies(innermost, allowed);
-        return satisfies(&format!("{start} {value} {end}"), allowed);
-    }
-    let holds = |term: &str| term == "true" || allowed.contains(&term.trim_end_matches('+'));
-    let mut choices = expression.split(" OR ").flat_map(|part| part.split('/'));
-    choices.any(|choice| choice.split(" AND ").map(str::trim).all(holds))
+/// Fails if a member accepts any version of an external package.
+///
+/// The rule `wildcards` of `cargo-deny` would also reject `orchestrator`, which members name by its path alone.
+fn require_versions(metadata: &Metadata) -> Result<()> {
+    let dependencies = metadata.members().flat_map(|member| &member.dependencies);
+    let wildcards: Vec<_> = dependencies
+        .filter(|dependency| dependency.req == "*")
+        .map(|dependency| &*dependency.name)
+        .filter(|name| metadata.members().all(|member| member.name != *name))
+        .collect();
+    ensure!(
+        wildcards.is_empty(),
+        "these dependencies need a version other than `*`: {}",
+        wildcards.join(", ")
+    );
+    Ok(())
 }
 
 #[cfg(test)]
@@ -90,39 +61,16 @@ mod tests {
     use crate::workspace::Kind;
 
     #[test]
-    fn and_binds_tighter_than_or() {
-        for (expression, expected) in [
-            ("GPL/MIT", true),
-            ("ISC+", true),
-            ("MIT OR ISC AND GPL", true),
-            ("(MIT OR ISC) AND GPL", false),
-            ("ISC AND (GPL OR (MIT))", true),
-            ("MIT WITH more", false),
-            ("(MIT", false),
-        ] {
-            assert_eq!(
-                satisfies(expression, &["MIT", "ISC"]),
-                expected,
-                "{expression}"
-            );
-        }
-    }
-
-    #[test]
-    fn each_broken_rule_is_named() {
-        let policy = "allow = ['MIT']\nexceptions = [{ crate = 'a', allow = ['MPL'] }]";
+    fn only_a_dependency_on_a_member_may_lack_a_version() {
         let mut metadata = Metadata::default();
-        for name in ["a", "b"] {
-            metadata.add_foreign(name, &[]).license = Some("MPL".to_owned());
+        metadata.add_member("own", &[]);
+        let user = metadata.add_member("user", &[("own", Kind::Normal), ("other", Kind::Dev)]);
+        for dependency in &mut user.dependencies {
+            dependency.req = "*".to_owned();
         }
-        metadata.add_foreign("c", &[]).source = Some("git".to_owned());
-        metadata
-            .add_member("d", &[("a", Kind::Normal)])
-            .dependencies[0]
-            .req = "*".to_owned();
         assert_eq!(
-            problems(&metadata, &toml::from_str(policy).unwrap()),
-            ["b: licence MPL", "c: source git", "a: version *"]
+            require_versions(&metadata).unwrap_err().to_string(),
+            "these dependencies need a version other than `*`: other"
         );
     }
 }

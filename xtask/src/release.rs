@@ -13,7 +13,7 @@ use anyhow::{Context as _, Result, ensure};
 use crate::command_line::CommandLine;
 use crate::compat::{self, LastRelease, Version};
 use crate::workspace::{Metadata, root};
-use crate::{ci, dist, verify};
+use crate::{ci, deny, dist, verify};
 
 const CHANGELOG: &str = "CHANGELOG.md";
 const ARCHIVES: &str = "controlapi/tests/fixtures/releases";
@@ -101,7 +101,7 @@ fn require_readiness(version: Version, tag: &str) -> Result<()> {
         CommandLine::parse("faketime --version")?.succeeds(),
         "recording the data needs faketime; run `apt-get install faketime`"
     );
-    Ok(())
+    deny::require_program()
 }
 
 /// Writes the fixtures of the release to a new archive, and opens them with those of all earlier releases.

@@ -51,11 +51,6 @@ impl Metadata {
     /// # Errors
     /// If cargo fails, for example because a manifest is invalid.
     pub(crate) fn read() -> Result<Self> {
-        Self::read_with(&[])
-    }
-
-    /// Like [`Metadata::read`], with more options for `cargo metadata`.
-    pub(crate) fn read_with(options: &[&str]) -> Result<Self> {
         let rustc = CommandLine::parse("rustc --version --verbose")?.output()?;
         let host = rustc
             .lines()
@@ -63,7 +58,6 @@ impl Metadata {
             .context("`rustc --version --verbose` does not report the host platform")?;
         let json = CommandLine::parse("cargo metadata --format-version 1 --filter-platform")?
             .args([host])
-            .args(options.iter().copied())
             .output()?;
         serde_json::from_str(&json).context("failed to read the output of `cargo metadata`")
     }

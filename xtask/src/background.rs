@@ -35,7 +35,9 @@ impl Drop for Background {
     }
 }
 
-/// Runs `tests`, which must be built, and meanwhile `builds`. Cargo's lock makes the builds take turns. Returns when all have ended.
+/// Runs `tests`, which must be built, and meanwhile `builds`. Returns when all have ended.
+///
+/// Cargo's lock makes the builds in one target directory take turns.
 ///
 /// # Errors
 /// If a test fails. The builds are then stopped.

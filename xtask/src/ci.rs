@@ -1,7 +1,8 @@
 //! `cargo xtask ci [STEP]...` runs the checks for every change, or the named ones, and stops at the first failure.
 //!
 //! Each step has one name: in the output, in the table of times, and as the argument that runs it alone. Many tests wait for timeouts, so
-//! a full run lets rustdoc and clippy use the idle cores. They write little, so they do not stall the disk of the tests.
+//! a full run lets rustdoc, clippy and the check of the loom models use the idle cores. They write little, so they do not stall the disk of
+//! the tests.
 
 use std::time::{Duration, Instant};
 
@@ -99,7 +100,7 @@ const STEPS: &[Step] = &[
     },
 ];
 
-/// A full run takes these in place of the [`STEPS`] of the same names. Each builds for the step that follows it.
+/// A full run takes these in place of the [`STEPS`] of the same names. Each builds for later steps.
 ///
 /// The documentation is first, because it also checks the dependencies for clippy. That gives both kinds of tests a similar share.
 const OVERLAPPING: &[Step] = &[
@@ -109,7 +110,11 @@ const OVERLAPPING: &[Step] = &[
     },
     Step {
         name: "ignored",
-        run: || background::beside(&test::ignored()?, &lints()?),
+        run: || {
+            let mut builds = lints()?;
+            builds.push(verify::loom::check_command()?);
+            background::beside(&test::ignored()?, &builds)
+        },
     },
 ];
 

@@ -29,10 +29,13 @@ pub(super) fn commands(only: Option<&str>) -> Result<[CommandLine; 3]> {
 
 /// Checks that all models compile. Nothing else builds them, because they need a flag of the compiler.
 pub(crate) fn check() -> Result<()> {
+    check_command()?.run()
+}
+
+/// Returns the command of [`check`].
+pub(crate) fn check_command() -> Result<CommandLine> {
     let line = "cargo check --package watch-queue --package store-core --lib --test loom --profile test --target-dir target/loom";
-    CommandLine::parse(line)?
-        .env("RUSTFLAGS", "--cfg loom")
-        .run()
+    Ok(CommandLine::parse(line)?.env("RUSTFLAGS", "--cfg loom"))
 }
 
 /// Returns the command. `given` overrides the number of preemptions.

@@ -13,11 +13,12 @@ use crate::workspace;
 /// Begins the comment above a flush that has another purpose than the rule of the simulations.
 const EXPLAINED: &str = "// Not simulated: ";
 /// The directories with flushes, and the test programs that must notice their absence. The first match counts.
-const PROGRAMS: [(&str, &str); 5] = [
+const PROGRAMS: [(&str, &str); 6] = [
     ("proposer/journal/", "--test log"),
     ("proposer/src/", "--test log"),
     ("proposer/raft/", "--test raft"),
     ("store-core/cli/", "--test data"),
+    ("store-core/system-tests/", "--test raft"),
     ("", "--lib"),
 ];
 

@@ -11,7 +11,7 @@ use crate::revocations::{self, is_revoked};
 
 type State<'a> = WriteTx<'a, Orchestration>;
 
-/// Edits a backup before it replaces the present one.
+/// Edits a backup before it replaces the present state.
 ///
 /// A backup of this cluster gets the present root, join tokens, keys, autolock, revocations, managers and operators. A backup of another
 /// cluster brings its own, but does not turn autolock off.

@@ -89,7 +89,7 @@ pub(crate) fn revoke(
     Ok(())
 }
 
-/// Adds the present revocations to a backup. The caller must store that state's cluster in the same transaction.
+/// Adds the present revocations to a backup. The caller must store the backup's cluster in the same transaction.
 pub(crate) fn merge(
     present: &impl Read<Schema = Orchestration>,
     saved: &mut WriteTx<'_, Orchestration>,

@@ -57,7 +57,7 @@ pub enum Received {
 pub enum FollowError {
     /// Transactions are missing before this one.
     #[error(
-        "version {received} does not follow version {current}; apply the transactions in between, or restore a backup of the original"
+        "version {received} does not follow version {current}; apply the transactions in between, or restore a checkpoint of the original"
     )]
     Gap {
         /// The version of the follower's store.
@@ -67,7 +67,7 @@ pub enum FollowError {
     },
     /// The transaction belongs to another history: the original was restored, or replaced. Its version cannot tell which.
     #[error(
-        "the transaction belongs to epoch {received}, but the follower has epoch {current}; restore a backup of the original"
+        "the transaction belongs to epoch {received}, but the follower has epoch {current}; restore a checkpoint of the original"
     )]
     OtherEpoch {
         /// The epoch of the follower's store.
@@ -76,7 +76,7 @@ pub enum FollowError {
         received: Epoch,
     },
     /// A table rejects the transaction, so the follower's state differs from the original's.
-    #[error("the follower differs from the original: {0}; restore a backup of the original")]
+    #[error("the follower differs from the original: {0}; restore a checkpoint of the original")]
     Diverged(String),
     /// The transaction is damaged, or has tables or formats that this program does not know.
     #[error("the transaction cannot be decoded: {0}")]

@@ -33,14 +33,14 @@ impl fmt::Display for ProposalId {
 pub struct Proposal<T> {
     /// Its ID.
     pub id: ProposalId,
-    /// The history that it belongs to. A proposal that restores a checkpoint begins a new one.
+    /// The history that it belongs to. A proposal that restores a backup begins a new one.
     pub epoch: Epoch,
     /// The transaction's changes, opaque to the proposer.
     pub payload: T,
 }
 
 impl<T> Proposal<T> {
-    /// Whether this proposal restores a checkpoint over one of the epoch `current`. It may then exceed the log's
+    /// Whether this proposal restores a backup over one of the epoch `current`. It may then exceed the log's
     /// [limit](crate::Proposer::payload_bytes_max). The first transaction of an empty store has a new epoch, too, but is no restore.
     #[must_use]
     pub fn is_restore_over(&self, current: Epoch) -> bool {

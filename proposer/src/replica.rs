@@ -95,7 +95,7 @@ pub trait Replica<T>: Send + Sync {
         None
     }
 
-    /// Replaces the whole state with a saved one, atomically. Watchers receive the difference, and learn that transactions were skipped.
+    /// Replaces the whole state with a checkpoint, atomically. Watchers receive the difference, and learn that transactions were skipped.
     ///
     /// # Errors
     /// If the checkpoint is damaged or has another schema. The replica's state is then unchanged.
@@ -110,10 +110,10 @@ pub trait Replica<T>: Send + Sync {
         None
     }
 
-    /// Reads a checkpoint of another history, from which a new cluster is to be bootstrapped. Does not change the replica.
+    /// Reads a backup of another history, from which a new cluster is to be bootstrapped. Does not change the replica.
     ///
     /// # Errors
-    /// If the checkpoint is damaged or has another schema. The default always fails.
+    /// If the backup is damaged or has another schema. The default always fails.
     fn read_backup(&self, from: &mut dyn io::Read) -> Result<FirstState, RestoreError> {
         let _ = from;
         let what = "its replica does not implement `Replica::read_backup`";

@@ -54,7 +54,7 @@ number! {
 number! {
     /// The ID of a history. Versions of different epochs are not comparable.
 ///
-/// A new cluster and a restore of a checkpoint each begin a new epoch.
+/// A new cluster and a restore of a backup each begin a new epoch.
     Epoch
 }
 

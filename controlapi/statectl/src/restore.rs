@@ -1,4 +1,4 @@
-//! `statectl restore`: replaces the whole state with a saved one, or checks that it could.
+//! `statectl restore`: replaces the whole state with a backup, or checks that it could.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read};
@@ -28,7 +28,7 @@ const PART_BYTES: u64 = 1 << 20;
 /// How often to show the progress.
 const SHOW_EVERY: Duration = Duration::from_millis(100);
 
-/// Replace the whole state with a saved one
+/// Replace the whole state with a backup
 ///
 /// All objects that are not in the file are removed, including nodes that joined later. All members of the cluster get the new state, at
 /// once. If the file is incomplete or damaged, nothing changes. Run it with --dry-run first, to learn what stops working.

@@ -542,7 +542,7 @@ impl<S: Schema> Pipeline<S> {
         }
     }
 
-    /// Replaces the whole state with a saved one. `difference` has the changes that lead there, whose objects have `bytes`.
+    /// Replaces the whole state with a checkpoint. `difference` has the changes that lead there, whose objects have `bytes`.
     ///
     /// They are not a transaction, so a watch cannot resume from before them.
     pub(crate) fn restore(

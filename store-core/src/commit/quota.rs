@@ -46,7 +46,7 @@ impl Usage {
     }
 }
 
-/// Measures a checkpoint while a restore reads it, so that a state which the quota will refuse need not fit into memory.
+/// Measures a backup while a restore reads it, so that a state which the quota will refuse need not fit into memory.
 pub(crate) struct Intake<S: Schema> {
     usage: Usage,
     bytes: u64,

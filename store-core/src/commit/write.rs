@@ -471,10 +471,10 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         result.unwrap_or_else(|panic| resume_unwind(panic))
     }
 
-    /// Replaces the state with a saved one, including the versions and timestamps of its objects. Checks no rules.
+    /// Replaces the state with a backup, including the versions and timestamps of its objects. Checks no rules.
     ///
     /// # Errors
-    /// If an index that was added to the store at run time cannot be added to the checkpoint, or an object cannot be deleted.
+    /// If an index that was added to the store at run time cannot be added to the restored state, or an object cannot be deleted.
     pub(crate) fn replace_all(&mut self, saved: &Tables<S>) -> Result<(), String> {
         let before = self.tables.clone();
         let mut saved = saved.clone();

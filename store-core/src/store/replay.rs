@@ -120,7 +120,7 @@ impl<S: Schema> Replay<S> {
             {
                 batches.push_back(EventBatch::new(newest, Arc::default()));
             }
-            // Keep the epoch: if a checkpoint was restored meanwhile, the next read must fail.
+            // Keep the epoch: if a backup was restored meanwhile, the next read must fail.
             self.from.version = newest.version;
         }
         if let Some(live) = &mut live {

@@ -1,4 +1,4 @@
-//! Replaces the state of a running store with a saved one.
+//! Replaces the state of a running store with a backup.
 
 use std::io::Read;
 use std::sync::{Arc, PoisonError};
@@ -28,7 +28,7 @@ type Amend<'a, S> = &'a dyn Fn(&WriteTx<'_, S>, &mut WriteTx<'_, S>) -> Result<(
 
 /// # Restoring
 impl<S: Schema> Store<S> {
-    /// Replaces the whole state with a saved one, in one transaction. Watchers receive the difference. A new epoch begins.
+    /// Replaces the whole state with a backup, in one transaction. Watchers receive the difference. A new epoch begins.
     ///
     /// Call it on the leader, if the store must keep running. Otherwise, prefer to create a new log from the backup: with the subcommand
     /// `init --from`, or with `Journal::bootstrap_from`, `Database::create_from` or `RaftBuilder::backup`.

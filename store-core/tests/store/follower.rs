@@ -46,7 +46,7 @@ fn the_missing_transactions_close_a_gap() {
     assert_eq!(log.apply(&a).unwrap(), Received::Applied);
     assert_eq!(
         log.apply(&c).unwrap_err().to_string(),
-        "version 3 does not follow version 1; apply the transactions in between, or restore a backup of the original"
+        "version 3 does not follow version 1; apply the transactions in between, or restore a checkpoint of the original"
     );
     let received = [&a, &b, &c, &b].map(|change| log.apply(change).unwrap());
     let (applied, repeated) = (Received::Applied, Received::Repeated);

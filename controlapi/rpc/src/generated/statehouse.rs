@@ -90,7 +90,7 @@ crate::service::service! {
     "Status": unary status(StatusRequest) -> StatusResponse;
     /// Returns the committed state of the member that answers. Writes continue meanwhile.
     "Save": server_streaming save(SaveRequest) -> SaveResponse, SaveStream;
-    /// Replaces the state of the whole cluster with a saved one, in one transaction. Nothing changes if the backup is incomplete
+    /// Replaces the state of the whole cluster with a backup, in one transaction. Nothing changes if the backup is incomplete
     /// or damaged.
     "Restore": client_streaming restore(RestoreRequest) -> RestoreResponse;
     /// Returns the version of the member that answers, then the digest of its state at a later version, which the caller names.

@@ -363,7 +363,7 @@ impl Driver {
         }
     }
 
-    /// Replaces the replica's state with a saved one, whose last log entry is of `term`. `None` says that the replica has that state.
+    /// Replaces the replica's state with a checkpoint, whose last log entry is of `term`. `None` says that the replica has that state.
     ///
     /// # Errors
     /// If the replica rejects it.

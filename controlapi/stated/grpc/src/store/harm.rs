@@ -1,4 +1,4 @@
-//! Says what stops and what starts when a backup replaces the current one. A restore and its dry run give the same warnings.
+//! Says what stops and what starts when a backup replaces the current state. A restore and its dry run give the same warnings.
 //!
 //! Engines stop every task that the state does not give them, and a certificate is valid if the state's root has signed it and the state
 //! does not revoke it. So all warnings follow from comparing the two states. The backup has already got the present access, if it is

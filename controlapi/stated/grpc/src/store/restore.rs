@@ -1,4 +1,4 @@
-//! Replaces the state with a saved one that arrives in parts.
+//! Replaces the state with a backup that arrives in parts.
 
 use std::cell::Cell;
 use std::io::{self, Read};

@@ -159,31 +159,22 @@ fn an_indirect_dependency_on_a_restricted_package_is_found() {
 fn anyhow_in_the_library_of_a_binary_package_is_found() {
     let code = "//! X.\nuse anyhow::Result;\n";
     let mut mixed = tree(&[("stated", &[])])
-        .with("controlapi/stated/src/lib.rs", "//! See `anyhow::Error`.\n")
-        .with("controlapi/stated/src/server.rs", code)
-        .with("controlapi/stated/src/bin/stated.rs", code)
-        .with("controlapi/stated/src/bin/other.rs", code)
-        .with("controlapi/stated/src/bin/statectl/main.rs", code)
-        .with("controlapi/stated/src/bin/statectl/output.rs", code)
-        .with("controlapi/stated/tests/smoke.rs", code);
+        .with("stated/src/lib.rs", "//! See `anyhow::Error`.\n")
+        .with("stated/src/server.rs", code)
+        .with("stated/src/bin/stated.rs", code)
+        .with("stated/src/bin/other.rs", code)
+        .with("stated/src/bin/statectl/main.rs", code)
+        .with("stated/src/bin/statectl/output.rs", code)
+        .with("stated/tests/smoke.rs", code);
     let targets = &mut mixed.metadata.packages[0].targets;
-    targets.push(Target::new("lib", "controlapi/stated/src/lib.rs"));
-    targets.push(Target::new("bin", "controlapi/stated/src/bin/stated.rs"));
-    targets.push(Target::new(
-        "bin",
-        "controlapi/stated/src/bin/statectl/main.rs",
-    ));
+    targets.push(Target::new("lib", "stated/src/lib.rs"));
+    targets.push(Target::new("bin", "stated/src/bin/stated.rs"));
+    targets.push(Target::new("bin", "stated/src/bin/statectl/main.rs"));
     let found: Vec<_> = anyhow_in_binaries(&mixed)
         .into_iter()
         .map(|f| f.at)
         .collect();
-    assert_eq!(
-        found,
-        [
-            "controlapi/stated/src/bin/other.rs",
-            "controlapi/stated/src/server.rs"
-        ]
-    );
+    assert_eq!(found, ["stated/src/bin/other.rs", "stated/src/server.rs"]);
 }
 
 #[test]

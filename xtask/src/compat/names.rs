@@ -73,8 +73,10 @@ fn names_in(code: &str) -> impl Iterator<Item = &str> {
     let is_ours = !OTHER_PROGRAMS.iter().any(|it| code.starts_with(it));
     words(code).filter(move |_| is_ours).filter(move |word| {
         let is_key = code.contains(&format!("\"{word}\":"));
+        let is_source_file = code.contains(&format!("{word}.rs"));
         word.trim_start_matches("--")
             .starts_with(char::is_alphabetic)
+            && !is_source_file
             && (word.starts_with("--") || word.contains('_') || is_key)
     })
 }
@@ -85,7 +87,7 @@ mod tests {
 
     #[test]
     fn flags_variables_metrics_and_fields_are_found_only_in_code() {
-        let page = "Set `--data-dir=x` or `DATA_DIR`, not --prose or `kubectl logs --previous`.\n\
+        let page = "Set `--data-dir=x` or `DATA_DIR`, not --prose, `src/a_file.rs` or `kubectl logs --previous`.\n\
             ```sh\njobs status --json -- | grep store_objects\n{\"epoch\": \"text\"}\n```\n\
             ```rust\nlet own_name = 1;\n```\n";
         let expected = ["--data-dir", "--json", "DATA_DIR", "epoch", "store_objects"];

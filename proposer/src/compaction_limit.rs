@@ -2,12 +2,8 @@
 
 /// How much log may follow the last checkpoint, before the state is saved again and the log is compacted.
 ///
-/// ```
-/// use proposer::{CompactionLimit, JournalOptions};
-///
-/// // A start replays at most 8 MB of log.
-/// let options = JournalOptions::default().with_compaction_bytes(CompactionLimit::Fixed(8_000_000));
-/// ```
+/// The options of the journal and of Raft take such limits. With `with_compaction_bytes(CompactionLimit::Fixed(8_000_000))`, a start
+/// replays at most 8 MB of log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CompactionLimit {

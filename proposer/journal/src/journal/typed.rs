@@ -24,7 +24,8 @@ use proposer::{
 /// A write-ahead log in a directory, for a single node, which is always the leader.
 ///
 /// ```
-/// # use proposer::{Journal, JournalOptions, testing::Blob};
+/// # use proposer::testing::Blob;
+/// # use proposer_journal::{Journal, JournalOptions};
 /// # let dir = tempfile::tempdir()?;
 /// // Pass the journal to `Store::new`, which infers the type of the payload, and replays the log.
 /// let journal = Journal::<Blob>::open_or_create(&dir, JournalOptions::default())?;

@@ -3,12 +3,25 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
-use store_btree::testing::{self, count_page_reads};
+use store_btree::testing;
 
 use crate::engine::Table;
 use crate::object::query::Query;
 
 use super::table::{BY_GROUP, BY_NAME, Thing, thing};
+
+/// Returns how many pages `f` reads. It fails in a build that does not count, because every bound would hold there.
+#[expect(
+    clippy::assertions_on_constants,
+    reason = "the other tests of such a build must compile"
+)]
+fn count_page_reads(f: impl FnOnce()) -> usize {
+    assert!(
+        testing::COUNTS_PAGE_READS,
+        "counting needs debug assertions, or the feature `store-btree/count-page-reads`"
+    );
+    testing::count_page_reads(f)
+}
 
 fn id(number: usize) -> String {
     format!("{number:05}")
@@ -31,6 +44,7 @@ fn height(table: &Table<Thing>, index: Option<usize>) -> usize {
 /// reads the pages between its old and new position.
 #[cfg(not(feature = "safe-memory"))]
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "needs the count: cargo xtask verify")]
 fn a_rollback_reads_only_changed_pages() {
     /// Maximum height of the slot array for this many things.
     const SLOTS_HEIGHT: usize = 3;
@@ -45,7 +59,7 @@ fn a_rollback_reads_only_changed_pages() {
             drop(open);
             let visits = count_page_reads(|| held.collect());
             assert!(
-                (usize::from(testing::COUNTS_PAGE_READS)..=bound).contains(&visits),
+                (1..=bound).contains(&visits),
                 "{what} of {things}: {visits} page reads, but the paths have {bound} pages"
             );
         };
@@ -70,6 +84,7 @@ fn a_rollback_reads_only_changed_pages() {
 }
 
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "needs the count: cargo xtask verify")]
 fn counting_reads_only_the_paths_to_both_ends() {
     let alive = Arc::default();
     for things in [300, 10_000] {
@@ -102,6 +117,7 @@ fn counting_reads_only_the_paths_to_both_ends() {
 
 /// A scan of the larger key would give the same result, and read all its leaves.
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "needs the count: cargo xtask verify")]
 fn an_intersection_reads_only_the_leaves_near_the_smaller_key() {
     const THINGS: usize = 30_000;
     let alive = Arc::default();
@@ -132,6 +148,7 @@ fn an_intersection_reads_only_the_leaves_near_the_smaller_key() {
 /// A get without a hint gives the same result, only slower. The keys differ in few bits, which a weak hash would not spread.
 /// Full buckets drop some hints at each size that the table passes.
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "needs the count: cargo xtask verify")]
 fn most_gets_do_not_search_the_tree() {
     let alive = Arc::default();
     let check = |what: &str, table: &Table<Thing>| {

@@ -144,6 +144,7 @@ pub use store::batch_each::{EachError, FailedItem, ItemError};
 #[cfg(feature = "stream")]
 pub use store::follow::{Follow, Followed};
 pub use store::health::Stats;
+pub use store::problem::{Problem, ProblemKind, Severity};
 pub use store::read::{NoState, ViewError};
 pub use store::restore_error::RestoreStateError;
 #[cfg(feature = "derive")]

@@ -1,14 +1,58 @@
-//! Reports the statistics of a store, and whether it still works.
+//! Reports the statistics and the problems of a store. It only gathers the facts; `diagnosis.rs` decides what is a problem.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use proposer::{AbortReason, LogStats, Proposer, Version};
+use proposer::{AbortReason, Cluster, Instances, LogStats, Proposer, Version};
 
 use crate::schema::Schema;
 use crate::store::Store;
+use crate::store::diagnosis::{Facts, diagnose};
+use crate::store::problem::Problem;
 
 /// # Monitoring
 impl<S: Schema> Store<S> {
+    /// Returns the problems of the store, its log and its cluster, the most severe first. A healthy store has none.
+    ///
+    /// The answer comes from memory, so it waits for no transaction, no disk and no other member. It therefore does not prove that a
+    /// leader answers; [`Store::view_latest`] does.
+    ///
+    /// ```
+    /// # use store_core::{Meta, Object, ProblemKind, Severity, Store, schema};
+    /// # #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, Object)]
+    /// # struct Job { #[key] id: u64, meta: Meta }
+    /// # schema! { struct Tables { Job } }
+    /// # let store = Store::<Tables>::new(proposer::Loopback::new())?;
+    /// store.update(|tx| tx.create(Job::default()))?;
+    /// assert!(store.health().is_empty());
+    ///
+    /// store.set_quota(Some(1));
+    /// let kind = store.health()[0].kind;
+    /// assert_eq!((kind, kind.severity()), (ProblemKind::OverQuota, Severity::Warning));
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn health(&self) -> Vec<Problem> {
+        if let Err(forked) = self.check_process() {
+            // A forked child may never get the locks that guard the other facts.
+            return vec![Problem::of_failure(&forked)];
+        }
+        let (stats, cluster) = (self.stats(), self.cluster());
+        diagnose(&Facts {
+            now: SystemTime::now(),
+            failure: self.failure(),
+            is_wedged: self.is_wedged(),
+            overdue_flush: stats.overdue_flush,
+            has_state: self.has_state(),
+            state_bytes: stats.state_bytes,
+            quota: stats.quota,
+            log: self.log_stats(),
+            cluster: cluster.map(Cluster::stats),
+            instance_problems: cluster
+                .and_then(Cluster::as_instances)
+                .map(Instances::problems),
+        })
+    }
+
     /// Returns statistics of the store.
     #[must_use]
     pub fn stats(&self) -> Stats {
@@ -99,7 +143,7 @@ pub struct Stats {
     /// How often a commit has visited a watch and delivered nothing. If this grows much faster than `transactions`, many watches filter
     /// a whole table: let them watch a key, a prefix or a range.
     pub watch_misses: u64,
-    /// How long the log has been waiting for its disk, if the flush is [overdue](Proposer::overdue_flush). Fail a readiness check then.
+    /// How long the log has been waiting for its disk, if the flush is [overdue](Proposer::overdue_flush).
     pub overdue_flush: Option<Duration>,
     /// Encoded size of the committed state in bytes, without the receipts of commands. `None` if neither a quota nor the log needs it;
     /// `Journal` and `Raft` do.

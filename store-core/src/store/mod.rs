@@ -33,7 +33,9 @@ mod delete_cascade;
 
 mod standing;
 
+mod diagnosis;
 pub(crate) mod health;
+pub(crate) mod problem;
 
 mod maintenance;
 

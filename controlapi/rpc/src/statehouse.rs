@@ -23,6 +23,20 @@ pub const NON_VOTER_HEADER: &str = "statehouse-non-voter";
 #[doc(hidden)]
 pub const QUOTA_HEADER: &str = "statehouse-over-quota";
 
+/// Header of the response to `Status`, once for each problem that no field and no other header shows. Its value is a line of UTF-8 for the
+/// operator, which names the member. In the response to `Digest`, a member tells its own problems, without its name.
+pub const PROBLEM_HEADER: &str = "statehouse-problem-bin";
+
+/// Returns the lines in the [`PROBLEM_HEADER`] of a response.
+#[must_use]
+pub fn problems(headers: &tonic::metadata::MetadataMap) -> Vec<String> {
+    let values = headers.get_all_bin(PROBLEM_HEADER).into_iter();
+    let lines = values.filter_map(|value| value.to_bytes().ok());
+    lines
+        .map(|line| String::from_utf8_lossy(&line).into_owned())
+        .collect()
+}
+
 /// Header of `Store.Restore` and `Backup.Check`. In a request, with any value, it asks what the restore stops. The response then has it
 /// with one line of UTF-8 for each warning, and up to 1 MiB. It is empty if there are no warnings.
 pub const WARNINGS_HEADER: &str = "statehouse-warnings-bin";

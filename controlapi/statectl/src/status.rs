@@ -1,14 +1,16 @@
-//! `statectl cluster status`: the members of the cluster, and whether their states agree.
+//! `statectl cluster status`: the members of the cluster, whether their states agree, and their problems.
 
 use controlapi_rpc::Freshness;
 use controlapi_rpc::statehouse::{
     FLUSH_OVERDUE_HEADER, Member, NON_VOTER_HEADER, QUOTA_HEADER, StatusRequest, StatusResponse,
+    problems,
 };
 use serde::Serialize;
 
 use crate::autolock;
 use crate::error::Error;
 use crate::output::{self, Format, Table};
+use crate::printable::printable;
 use crate::session::Session;
 
 /// Show the members of the cluster, and whether their states agree
@@ -85,6 +87,9 @@ impl Status {
         }
         if let Some(Ok(warning)) = headers.get(QUOTA_HEADER).map(|it| it.to_str()) {
             session.note(warning)?;
+        }
+        for problem in problems(&headers) {
+            session.note(&printable(&problem))?;
         }
         if differ(&status.members) {
             session.note(&format!(

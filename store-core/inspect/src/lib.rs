@@ -3,6 +3,7 @@
 //! [tutorial]: crate#in-the-repository
 //! [`mirror.js`]: crate#in-the-repository
 //! [Metrics]: crate#in-the-repository
+//! [problems]: crate#in-the-repository
 //! [`Feed::map`]: Feed::map
 //! [`Feed::page_secret`]: Feed::page_secret
 //! [`Feed::public_keys`]: Feed::public_keys
@@ -21,6 +22,7 @@
 //!
 //! The reference of this crate lacks these files, which the repository has:
 //!
+//! - `docs/health.md`
 //! - `docs/metrics.md`
 //! - `store-core/inspect/page/mirror.js`
 //! - `store-core/statehouse/README.md`

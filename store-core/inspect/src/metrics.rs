@@ -9,7 +9,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType::{self, Counter, Gauge, Histogram};
 use proposer::{ClusterStats, Epoch, LogStats, MemberStats};
-use store_core::{Kind, Schema, Stats, Store};
+use store_core::{Kind, Problem, ProblemKind, Schema, Stats, Store};
 use store_service::{
     CommandStats, Commands, Receipt, ReconcilerStats, ReconcilerStatus, TypedCommand,
 };
@@ -28,7 +28,6 @@ const STORE: &[Metric<Stats>] = &[
     ("store_watch_misses", Counter, "Visits of a watch by a commit that delivered nothing.", |of| of.watch_misses),
     ("store_history_changes", Gauge, "Changes kept for watches that resume.", |of| of.history_changes as u64),
     ("store_history_bytes", Gauge, "Size of the changes kept for watches.", |of| of.history_bytes as u64),
-    ("store_flush_overdue", Gauge, "Whether the disk of the log hangs.", |of| of.overdue_flush.is_some().into()),
 ];
 #[rustfmt::skip]
 const SIZE: &[Metric<u64>] = &[
@@ -43,8 +42,19 @@ const UNREAD: &[Metric<usize>] = &[
     ("store_unread_bytes", Gauge, "Size of the transactions that watchers have not read.", |bytes| *bytes as u64),
 ];
 #[rustfmt::skip]
-const WEDGED: &[Metric<bool>] = &[
-    ("store_wedged", Gauge, "Whether a transaction blocks all others.", |is_wedged| (*is_wedged).into()),
+const HEALTH: &[Metric<Vec<Problem>>] = &[
+    ("store_wedged", Gauge, "Whether a transaction blocks all others.", |of| count(of, ProblemKind::Wedged)),
+    ("store_flush_overdue", Gauge, "Whether the disk of the log hangs.", |of| count(of, ProblemKind::DiskHangs)),
+];
+#[rustfmt::skip]
+const LOG_HEALTH: &[Metric<Vec<Problem>>] = &[
+    ("store_checkpoint_failing", Gauge, "Whether the last attempt to save a checkpoint has failed.", |of| count(of, ProblemKind::CheckpointFailing)),
+];
+#[rustfmt::skip]
+const INSTANCE_HEALTH: &[Metric<Vec<Problem>>] = &[
+    ("store_instance_problems", Gauge, "Reasons why commands through this instance fail.", |of| count(of, ProblemKind::CommandsFail)),
+    ("store_log_halted", Gauge, "Whether the log waits for the subcommand `resume`.", |of| count(of, ProblemKind::LogHalted)),
+    ("store_rescued_states", Gauge, "States that the database keeps because its log has lost writes.", |of| count(of, ProblemKind::StateRescued)),
 ];
 #[rustfmt::skip]
 const STATE: &[Metric<bool>] = &[
@@ -57,7 +67,6 @@ const TABLE: &[Metric<usize>] = &[
 #[rustfmt::skip]
 const LOG: &[Metric<LogStats>] = &[
     ("store_log_bytes", Gauge, "Size of the records in the log files.", |of| of.bytes),
-    ("store_checkpoint_failing", Gauge, "Whether the last attempt to save a checkpoint has failed.", |of| of.checkpoint_error.is_some().into()),
     ("store_checkpoint_failures", Counter, "Attempts to save a checkpoint that have failed.", |of| of.failed_checkpoints),
 ];
 #[rustfmt::skip]
@@ -74,14 +83,8 @@ const CLUSTER: &[Metric<ClusterStats>] = &[
     ("raft_elections", Counter, "Elections with a winner.", |of| of.elections),
 ];
 #[rustfmt::skip]
-const PROBLEMS: &[Metric<usize>] = &[
-    ("store_instance_problems", Gauge, "Reasons why commands through this instance fail.", |count| *count as u64),
-];
-#[rustfmt::skip]
 const DATABASE: &[Metric<LogStats>] = &[
     ("store_repaired_versions", Counter, "Transactions that this instance has written again after a failover.", |of| of.repaired_versions),
-    ("store_log_halted", Gauge, "Whether the log waits for the subcommand `resume`.", |of| of.is_halted.into()),
-    ("store_rescued_states", Gauge, "States that the database keeps because its log has lost writes.", |of| of.rescued_versions.len() as u64),
     ("store_unwitnessed_epoch_timestamp_seconds", Gauge, "When an epoch has last begun without the previous leader.", |of| of.last_unwitnessed_epoch.map_or(0, unix_seconds)),
 ];
 #[rustfmt::skip]
@@ -185,7 +188,9 @@ impl<S: Schema> Collector for Metrics<S> {
         encode(&mut out, QUOTA, stats.quota.map(|bytes| (None, bytes)))?;
         let unread = self.store.unread_bytes();
         encode(&mut out, UNREAD, unread.map(|bytes| (None, bytes)))?;
-        encode(&mut out, WEDGED, [(None, self.store.is_wedged())])?;
+        let problems = self.store.health();
+        encode_problems(&mut out, &problems)?;
+        encode(&mut out, HEALTH, [(None, problems.clone())])?;
         let view = self.store.view();
         encode(&mut out, STATE, [(None, view.has_state())])?;
         encode(
@@ -198,6 +203,7 @@ impl<S: Schema> Collector for Metrics<S> {
         let log = self.store.log_stats();
         if let Some(log) = log.clone() {
             encode_log(&mut out, log)?;
+            encode(&mut out, LOG_HEALTH, [(None, problems.clone())])?;
         }
         let cluster = self.store.cluster().map(proposer::Cluster::stats);
         let id = cluster.as_ref().and_then(|it| it.cluster_id.as_deref());
@@ -221,16 +227,10 @@ impl<S: Schema> Collector for Metrics<S> {
             .store
             .cluster()
             .and_then(proposer::Cluster::as_instances);
-        encode(
-            &mut out,
-            PROBLEMS,
-            instances.map(|it| (None, it.problems().len())),
-        )?;
-        encode(
-            &mut out,
-            DATABASE,
-            instances.and(log).map(|log| (None, log)),
-        )?;
+        if instances.is_some() {
+            encode(&mut out, INSTANCE_HEALTH, [(None, problems)])?;
+            encode(&mut out, DATABASE, log.map(|log| (None, log)))?;
+        }
         if let Some(commands) = &self.commands {
             encode_commands(&mut out, &commands.read())?;
         }
@@ -252,6 +252,23 @@ fn label(name: &'static str, value: &str) -> Label {
 pub(crate) fn unix_seconds(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH)
         .map_or(0, |since| since.as_secs())
+}
+
+fn count(problems: &[Problem], kind: ProblemKind) -> u64 {
+    problems.iter().filter(|it| it.kind == kind).count() as u64
+}
+
+/// Writes each kind, also with a count of 0, so that an alert can tell a healthy store from a missing metric.
+fn encode_problems(out: &mut DescriptorEncoder<'_>, problems: &[Problem]) -> fmt::Result {
+    let help = "Problems of the store, its log and its cluster.";
+    let mut family = out.encode_descriptor("store_problems", help, None, Gauge)?;
+    for &kind in ProblemKind::ALL {
+        let labels = [("kind", kind.name()), ("severity", kind.severity().name())];
+        family
+            .encode_family(&labels.as_slice())?
+            .encode_gauge(&count(problems, kind))?;
+    }
+    Ok(())
 }
 
 fn encode_log(out: &mut DescriptorEncoder<'_>, log: LogStats) -> fmt::Result {

@@ -18,7 +18,7 @@ use proposer::ClusterStats;
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use store_core::{EventBatch, Position, Schema, Store};
+use store_core::{EventBatch, Position, ProblemKind, Schema, Store};
 use store_service::ReconcilerStatus;
 use tokio::sync::Semaphore;
 
@@ -124,16 +124,17 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
             "runs": stats.runs,
         })
     });
-    let stats = api.store.stats();
+    let (stats, problems) = (api.store.stats(), api.store.health());
+    let has = |kind| problems.iter().any(|problem| problem.kind == kind);
     Json(json!({
         "version": view.version().get(),
         "has_state": view.has_state(),
         "watches": stats.watches,
         "state_bytes": stats.state_bytes,
         "quota": stats.quota,
-        "is_flush_overdue": stats.overdue_flush.is_some(),
+        "is_flush_overdue": has(ProblemKind::DiskHangs),
         // Not the error itself, which may name an object of a table that is not shown.
-        "is_checkpoint_failing": api.store.log_stats().is_some_and(|log| log.checkpoint_error.is_some()),
+        "is_checkpoint_failing": has(ProblemKind::CheckpointFailing),
         "tables": tables.collect::<Value>(),
         "reconcilers": reconcilers.collect::<Value>(),
         "cluster": api.store.cluster().map(|members| cluster(&members.stats())),

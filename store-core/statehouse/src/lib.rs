@@ -47,6 +47,7 @@
 //!
 //! - `docs/ARCHITECTURE.md`
 //! - `docs/benchmarks.md`
+//! - `docs/health.md`
 //! - `docs/limits.md`
 //! - `docs/metrics.md`
 //! - `store-core/inspect/page/mirror.js`
@@ -78,6 +79,7 @@ pub mod prelude;
 /// [limits]: crate#in-the-repository
 /// [rule]: crate::store::guides::memory#choosing-a-quota
 /// [metric]: crate#in-the-repository
+/// [problems]: crate#in-the-repository
 /// [counters]: crate::store::guides::from_sql#numbers-that-must-never-repeat
 /// [Unreadable objects]: crate::store::guides::changing_a_table#unreadable-objects
 /// [Changing a table]: crate::store::guides::changing_a_table

@@ -2,11 +2,12 @@
 //!
 //! - `Save` and `Restore` send a backup in parts, as `store-core` writes it. It has checksums and an end, so an incomplete one
 //!   is rejected before anything changes. `harm.rs` says what a restore stops.
-//! - `Digest` tells others which state this member has (`digest.rs`).
+//! - `Digest` tells others which state this member has (`digest.rs`), and which problems (`problems.rs`).
 
 mod backup;
 mod digest;
 mod harm;
+mod problems;
 mod restore;
 mod save;
 mod status;
@@ -23,6 +24,7 @@ use controlapi_rpc::statehouse::{
 };
 
 pub use self::backup::BackupService;
+pub use self::problems::{describe_problem, quota_warning};
 use stated_manager::cluster::Cluster;
 
 use self::digest::digest_at;
@@ -46,8 +48,9 @@ impl StoreRpc for StoreService {
     type DigestStream = Messages<DigestResponse>;
 
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        let status = status::status(&self.store, &self.cluster).await;
+        let (status, lines) = status::status(&self.store, &self.cluster).await;
         let mut response = Response::new(status);
+        problems::write(response.metadata_mut(), &lines);
         for id in status::hanging(&self.store, &self.cluster) {
             if let Ok(id) = id.parse() {
                 response.metadata_mut().append(FLUSH_OVERDUE_HEADER, id);
@@ -81,7 +84,7 @@ impl StoreRpc for StoreService {
     ) -> Result<Response<Self::DigestStream>, Status> {
         let mut requests = request.into_inner();
         let state = TrackedState::begin(&self.store);
-        Ok(messages(|sender| async move {
+        let mut response = messages(|sender| async move {
             let own = DigestResponse {
                 version: state.version().get(),
                 digest: String::new(),
@@ -104,20 +107,9 @@ impl StoreRpc for StoreService {
                 }
                 Err(refusal) => End::Failed(refusal.into()),
             }
-        }))
+        });
+        let lines = problems::own(&self.store, &self.cluster);
+        problems::write(response.metadata_mut(), &lines);
+        Ok(response)
     }
-}
-
-/// Returns what to tell the operator if the state exceeds its quota. The manager's own work, such as scaling, is never refused.
-#[must_use]
-pub fn quota_warning(store: &Store<Orchestration>) -> Option<String> {
-    let stats = store.stats();
-    let (size, quota) = stats
-        .state_bytes
-        .zip(stats.quota)
-        .filter(|(size, quota)| size > quota)?;
-    Some(format!(
-        "the state has {size} bytes, and exceeds its quota of {quota} bytes, so no object can be created, and the managers may run out of \
-         memory; scale services down, remove objects, or raise --quota-mib"
-    ))
 }

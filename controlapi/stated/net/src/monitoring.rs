@@ -13,10 +13,10 @@ use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use prometheus_client::metrics::family::Family;
-use stated_manager::cluster::{Cluster, Leader};
+use stated_manager::cluster::Cluster;
 use stated_manager::demotion::Demotion;
 use stated_manager::shutdown::Shutdown;
-use store_core::{Store, StoreOptions};
+use store_core::{Severity, Store, StoreOptions};
 use store_objects::Orchestration;
 
 use super::metrics::{self, StoreTimes};
@@ -96,8 +96,8 @@ impl Monitoring {
 
     fn answer(&self, path: &str) -> Response<String> {
         match path {
-            "/healthz" => of_health(self.failure()),
-            "/readyz" => of_health(self.failure().or_else(|| self.obstacle())),
+            "/healthz" => of_health(self.problem(Severity::Restart)),
+            "/readyz" => of_health(self.obstacle()),
             "/metrics" => {
                 let mut response = Response::new(metrics::text(
                     &self.store,
@@ -118,33 +118,22 @@ impl Monitoring {
         }
     }
 
-    /// Returns why the server must be restarted.
-    fn failure(&self) -> Option<String> {
-        if self.store.is_wedged() {
-            return Some("a transaction blocks all others".to_owned());
-        }
-        let failure = self.store.failure()?;
-        Some(format!("nothing can be changed: {failure}"))
+    /// Returns the public text of the store's worst problem, if it has at least this severity.
+    fn problem(&self, least: Severity) -> Option<&'static str> {
+        let worst = self.store.health().first()?.kind;
+        (worst.severity() >= least).then_some(worst.public_text())
     }
 
     /// Returns why the server cannot handle requests at the moment.
-    fn obstacle(&self) -> Option<String> {
+    fn obstacle(&self) -> Option<&'static str> {
+        // These two come first, because they explain why a manager loses its leader.
         if self.shutdown.has_begun() {
-            Some("the server is shutting down".to_owned())
-        } else if self.demotion.check().is_err() {
-            Some("this manager was demoted".to_owned())
-        } else if !self.store.view().has_state() {
-            Some("this manager has not received the state yet".to_owned())
-        } else if let Some(waited) = self.store.stats().overdue_flush {
-            Some(format!(
-                "the disk hangs: a flush has taken {} s so far",
-                waited.as_secs()
-            ))
-        } else if self.cluster.leader() == Leader::Unknown {
-            Some("no manager leads".to_owned())
-        } else {
-            None
+            return Some("the server is shutting down");
         }
+        if self.demotion.check().is_err() {
+            return Some("this manager was demoted");
+        }
+        self.problem(Severity::NotReady)
     }
 }
 
@@ -152,7 +141,7 @@ impl Monitoring {
 pub(super) async fn serve_not_ready(listener: TcpListener, reason: String) {
     serve(
         listener,
-        Arc::new(move |path| of_health((path != "/healthz").then(|| reason.clone()))),
+        Arc::new(move |path| of_health((path != "/healthz").then_some(&reason))),
     )
     .await;
 }
@@ -177,11 +166,11 @@ async fn serve(listener: TcpListener, answer: Arc<Answer>) {
     open_port::serve(listener, "--listen-metrics", Arc::new(visit)).await;
 }
 
-fn of_health(problem: Option<String>) -> Response<String> {
+fn of_health(problem: Option<&str>) -> Response<String> {
     match problem {
         None => Response::new("ok\n".to_owned()),
         Some(problem) => {
-            let mut response = Response::new(problem + "\n");
+            let mut response = Response::new(format!("{problem}\n"));
             *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
             response
         }

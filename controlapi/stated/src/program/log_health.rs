@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use proposer::AbortReason;
-use stated_grpc::store::quota_warning;
+use stated_grpc::store::describe_problem;
 use stated_manager::cluster::{Cluster, Leader};
-use store_core::Store;
+use store_core::{ProblemKind, Store};
 use store_objects::Orchestration;
 use tokio::time::sleep;
 
@@ -36,50 +36,49 @@ pub(super) async fn failure(
     }
 }
 
-/// Reacts to a disk that hangs, to a state above its quota, and to a transaction that blocks all others. Run it on a thread that
-/// transactions cannot block.
+/// Logs the problems of the store, and reacts to a transaction that blocks all others. Run it on a thread that transactions cannot block.
 pub(super) async fn watch_for_stalls(store: &Store<Orchestration>, cluster: &Cluster) -> ! {
     tokio::select! {
-        never = log_hanging_disk(store, cluster) => never,
-        never = log_quota(store) => never,
+        never = log_problems(store, cluster) => never,
         never = step_down_when_wedged(store, cluster) => never,
     }
 }
 
-/// Logs when the disk of the only manager hangs, and when it works again. With several managers, the replicated log does that.
-async fn log_hanging_disk(store: &Store<Orchestration>, cluster: &Cluster) -> ! {
-    let mut is_logged = false;
+/// Logs when a kind of problem begins, and when it ends.
+async fn log_problems(store: &Store<Orchestration>, cluster: &Cluster) -> ! {
+    let mut logged = Vec::new();
     loop {
         sleep(ASK_EVERY).await;
-        match store.stats().overdue_flush {
-            Some(waited) if !is_logged && cluster.members().len() == 1 => {
-                tracing::warn!(
-                    ?waited,
-                    "the disk hangs: a flush is overdue, so nothing can be changed"
-                );
-                is_logged = true;
+        let problems = store.health();
+        let has_ended = |kind: &mut ProblemKind| problems.iter().all(|it| it.kind != *kind);
+        for kind in logged.extract_if(.., has_ended) {
+            tracing::info!("this problem has ended: {}", kind.public_text());
+        }
+        for problem in &problems {
+            if logged.contains(&problem.kind) || is_logged_elsewhere(problem.kind, cluster) {
+                continue;
             }
-            None if is_logged => {
-                tracing::info!("the disk works again");
-                is_logged = false;
-            }
-            _ => {}
+            tracing::warn!("{}", describe_problem(problem));
+            logged.push(problem.kind);
         }
     }
 }
 
-/// Logs when the state exceeds its quota, and when it no longer does.
-async fn log_quota(store: &Store<Orchestration>) -> ! {
-    let mut is_logged = false;
-    loop {
-        sleep(ASK_EVERY).await;
-        let warning = quota_warning(store);
-        match &warning {
-            Some(warning) if !is_logged => tracing::warn!("{warning}"),
-            None if is_logged => tracing::info!("the state is within its quota again"),
-            _ => {}
-        }
-        is_logged = warning.is_some();
+/// Whether another part of the server already logs such a problem.
+fn is_logged_elsewhere(kind: ProblemKind, cluster: &Cluster) -> bool {
+    match kind {
+        // The replicated log names every manager whose disk hangs, but only if there are several.
+        ProblemKind::DiskHangs => cluster.members().len() > 1,
+        // The server exits with a failure of the log. The log reports the others, and keeps quiet during an ordinary election or join.
+        ProblemKind::LogFailed
+        | ProblemKind::CheckpointFailing
+        | ProblemKind::NoState
+        | ProblemKind::NoLeader
+        | ProblemKind::NoVote
+        | ProblemKind::MemberWithoutVote
+        | ProblemKind::MemberSilent
+        | ProblemKind::MemberDiskHangs => true,
+        _ => false,
     }
 }
 

@@ -21,6 +21,7 @@ mod monitoring;
 mod no_state;
 mod other_programs;
 mod package;
+mod problems;
 mod quota;
 mod refused_start;
 mod released;

@@ -52,7 +52,7 @@ async fn only_the_creations_of_clients_are_refused() {
 /// Regression: scaling took the state to sixteen times its quota, and only the metrics showed it.
 #[tokio::test]
 async fn a_state_above_its_quota_is_reported_until_it_shrinks() {
-    const WARNING: &str = "exceeds its quota of 1048576 bytes";
+    const WARNING: &str = "above its quota of 1048576 bytes";
     let server = Server::start(&["--quota-mib=1"]);
     let (api, mut store) = (&server.api, StoreClient::new(server.stated.channel().await));
     let mut reports = async || {

@@ -5,13 +5,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use proposer::ClusterStats;
 use serde::{Deserialize, Serialize};
-use store_core::{Schema, Store};
+use store_core::{Problem, ProblemKind, Schema, Store};
 
 use crate::place::Place;
-
-const NO_STATE: &str = "this member has no state yet. If it had data, check that its volume is mounted, and that the path is right. If it \
-    is new, add it, or use `member replace` if it succeeds a lost member. If all members have lost their data, start them from a backup, \
-    which gives up all later writes. Only if the cluster has never existed, start all first members, and allow an empty one";
 
 /// Times are in seconds since 1970. IDs and epochs are text, because many JSON programs round large numbers.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,70 +71,17 @@ impl Status {
         let (view, stats, log) = (store.view(), store.stats(), store.log_stats());
         let cluster = store.cluster().map(proposer::Cluster::stats);
         let instances = store.cluster().and_then(proposer::Cluster::as_instances);
-        let checkpoint_error = log.as_ref().and_then(|log| log.checkpoint_error.as_ref());
-        let has_expired = |of: &ClusterStats| {
-            of.certificate_expiry
-                .is_some_and(|end| end < SystemTime::now())
+        let line = |problem: &Problem| match (problem.kind, advice) {
+            (ProblemKind::NoState, Some(advice)) => advice.to_owned(),
+            _ => problem.to_string(),
         };
-        let has_no_leader = |of: &ClusterStats| !of.members.iter().any(|member| member.is_leader);
-        let when = |is_so: bool, what: &str| is_so.then(|| what.to_owned());
-        let problems = [
-            store.failure().map(|reason| reason.to_string()),
-            when(store.is_wedged(), "a transaction blocks all others"),
-            when(
-                stats.overdue_flush.is_some(),
-                "the disk hangs: a flush is overdue",
-            ),
-            checkpoint_error
-                .map(|why| format!("no checkpoint can be saved, so the log keeps growing: {why}")),
-            when(
-                stats
-                    .state_bytes
-                    .zip(stats.quota)
-                    .is_some_and(|(bytes, quota)| bytes > quota),
-                "the state is above its quota, so no write can add to it; raise the quota, or delete objects",
-            ),
-            when(!view.has_state(), advice.unwrap_or(NO_STATE)),
-            when(
-                cluster.as_ref().is_some_and(has_no_leader),
-                &format!("this {} knows no leader", noun(store)),
-            ),
-            when(
-                cluster.as_ref().is_some_and(has_expired),
-                "the certificate of this member has expired",
-            ),
-        ];
-        // An instance that is silent has gone, which is no problem.
-        let members = cluster.iter().filter(|_| instances.is_none());
-        let of_instance = instances
-            .into_iter()
-            .flat_map(proposer::Instances::problems);
-        let of_members = members.flat_map(|of| &of.members).filter_map(|it| {
-            let what = match (it.is_voter, it.is_in_contact) {
-                (true, true) => return None,
-                (true, false) => "has a vote, but is silent",
-                (false, _) => {
-                    "has no vote; complete its `member add` or `member replace`, or remove it"
-                }
-            };
-            Some(format!("member {} at {} {what}", it.id, it.address))
-        });
-        let rescued = log.iter().flat_map(|it| &it.rescued_versions).map(|version| {
-            format!("the database has lost writes, and keeps a rescued state of version {version}; the subcommand `resume` shows it")
-        });
         Self {
             has_state: view.has_state(),
             version: view.version().get(),
             epoch: view.epoch().to_string(),
             state_bytes: stats.state_bytes,
             quota: stats.quota,
-            problems: problems
-                .into_iter()
-                .flatten()
-                .chain(of_instance)
-                .chain(of_members)
-                .chain(rescued)
-                .collect(),
+            problems: store.health().iter().map(line).collect(),
             log: log.map(|log| Log {
                 bytes: log.bytes,
                 last_checkpoint: log.last_checkpoint.map(seconds),

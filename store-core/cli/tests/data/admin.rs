@@ -13,7 +13,7 @@ use proposer_raft::testing::{TestCluster, TestMember};
 use proposer_raft::{RaftBuilder, RaftOptions};
 use serde_json::{Value, json};
 use store_cli::{AdminCommand, AdminServer, AdminSocket};
-use store_core::{Changes, Store, check_backup};
+use store_core::{Changes, ProblemKind, Store, check_backup};
 
 use crate::support::{Site, Tables, add, assert_has, fill};
 
@@ -324,11 +324,15 @@ fn status_and_a_stale_backup_need_no_quorum() {
     cluster.cut_off(alone.id);
     assert_fails(run(&socket, "backup -"), "--allow-stale");
     check_backup::<Tables>(&*bytes(&socket, "backup --allow-stale -").unwrap(), None).unwrap();
-    let mut problems = vec!["this member knows no leader".to_owned()];
+    let mut problems = vec![format!(
+        "this member knows no leader; {}",
+        ProblemKind::NoLeader.advice()
+    )];
     for other in cluster.members().iter().filter(|it| it.id != alone.id) {
         let (id, address) = (other.id, &other.address);
         problems.push(format!(
-            "member {id} at {address} has a vote, but is silent"
+            "member {id} at {address} has a vote, but is silent; {}",
+            ProblemKind::MemberSilent.advice()
         ));
     }
     assert_eq!(status(&socket)["problems"], json!(problems));

@@ -1,11 +1,11 @@
-//! Who belongs to the cluster, and whether their states agree.
+//! Who belongs to the cluster, whether their states agree, and which problems they have.
 
 use std::time::Duration;
 
 use controlapi_rpc::statehouse::store_client::StoreClient;
-use controlapi_rpc::statehouse::{DigestRequest, DigestResponse, Member, StatusResponse};
+use controlapi_rpc::statehouse::{self, DigestRequest, DigestResponse, Member, StatusResponse};
 use stated_manager::cluster::{Cluster, Leader, ManagerStatus};
-use store_core::{Store, Version};
+use store_core::{ProblemKind, Store, Version};
 use store_objects::Orchestration;
 use store_service::internal::TrackedState;
 use tokio::sync::mpsc;
@@ -15,6 +15,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use super::digest::digest_at;
+use super::problems;
 
 /// The id of a server without a remote port, which is not a node.
 const LOCAL: &str = "local";
@@ -26,8 +27,11 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(3);
 /// seconds that `statectl` waits.
 const DIGEST_MAX: Duration = Duration::from_secs(20);
 
-/// Asks all members for their digests at the newest of their versions.
-pub(super) async fn status(store: &Store<Orchestration>, cluster: &Cluster) -> StatusResponse {
+/// Asks all members for their digests at the newest of their versions. Also returns a line for each of their problems.
+pub(super) async fn status(
+    store: &Store<Orchestration>,
+    cluster: &Cluster,
+) -> (StatusResponse, Vec<String>) {
     let state = TrackedState::begin(store);
     let own_version = state.version().get();
     let is_own = |manager: &ManagerStatus| manager.node == cluster.node();
@@ -43,6 +47,13 @@ pub(super) async fn status(store: &Store<Orchestration>, cluster: &Cluster) -> S
     let asked = asking.join_all().await;
     let versions = asked.iter().filter_map(|(_, asked)| asked.as_ref());
     let newest = versions.fold(own_version, |newest, asked| newest.max(asked.version));
+
+    let mut lines = named(cluster.node(), &problems::own(store, cluster));
+    for (manager, asked) in &asked {
+        if let Some(asked) = asked {
+            lines.extend(named(manager.node.clone(), &asked.problems));
+        }
+    }
 
     let began = Instant::now();
     for asked in asked.iter().filter_map(|(_, asked)| asked.as_ref()) {
@@ -75,19 +86,30 @@ pub(super) async fn status(store: &Store<Orchestration>, cluster: &Cluster) -> S
         Leader::At { node, .. } => node,
         Leader::Unknown => String::new(),
     };
-    StatusResponse {
+    let status = StatusResponse {
         leader,
         members,
         digest_version: newest,
-    }
+    };
+    (status, lines)
+}
+
+/// Puts the name of a member before each of its problems.
+fn named(node: String, problems: &[String]) -> Vec<String> {
+    let id = name(node);
+    let line = |problem| format!("member {id}: {problem}");
+    problems.iter().map(line).collect()
 }
 
 /// Returns the ids of the members whose disks hang.
 pub(super) fn hanging(store: &Store<Orchestration>, cluster: &Cluster) -> Vec<String> {
-    let own = store.stats().overdue_flush.map(|_| cluster.node());
+    let hangs_here = store
+        .health()
+        .iter()
+        .any(|it| it.kind == ProblemKind::DiskHangs);
+    let own = cluster.node();
     let members = cluster.members().into_iter();
-    let hanging =
-        members.filter(|member| member.is_flush_overdue || own.as_ref() == Some(&member.node));
+    let hanging = members.filter(|it| it.is_flush_overdue || (hangs_here && it.node == own));
     hanging.map(|member| name(member.node)).collect()
 }
 
@@ -127,21 +149,24 @@ fn name(node: String) -> String {
 /// Another member that has told its version, and waits to be asked for a digest.
 struct Asked {
     version: u64,
+    problems: Vec<String>,
     requests: mpsc::Sender<DigestRequest>,
     responses: Streaming<DigestResponse>,
 }
 
-/// Asks another member for its version. `None` if it does not answer.
+/// Asks another member for its version and its problems. `None` if it does not answer.
 async fn ask(cluster: &Cluster, manager: &ManagerStatus) -> Option<Asked> {
     cluster.probe(&manager.node, &manager.address).await.ok()?;
     let channel = cluster.connect(&manager.address).await.ok()?;
     let (requests, receiver) = mpsc::channel(1);
     let mut client = StoreClient::new(channel);
-    let responses = client.digest(ReceiverStream::new(receiver)).await;
-    let mut responses = responses.ok()?.into_inner();
+    let responses = client.digest(ReceiverStream::new(receiver)).await.ok()?;
+    let problems = statehouse::problems(responses.metadata());
+    let mut responses = responses.into_inner();
     let version = responses.message().await.ok()??.version;
     Some(Asked {
         version,
+        problems,
         requests,
         responses,
     })

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::SystemTime;
 
-use crate::{AbortReason, RequestError, Term};
+use crate::{AbortReason, Quorum, RequestError, Term};
 
 /// A future that a [`Cluster`] or a [`Handler`] returns. It works with any executor.
 pub type ClusterFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -15,7 +15,7 @@ pub type ClusterFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// - A forwarded request reaches at most one handler, at most once.
 /// - After any error but [`ForwardError::Lost`], it reaches none.
 /// - After that error, it reaches no handler of a leader that is elected later. Callers rely on a read under such a leader.
-pub trait Cluster: Send + Sync {
+pub trait Cluster: Quorum + Send + Sync {
     /// Returns the term that this member leads. `None` if it does not lead, or has lost its quorum.
     ///
     /// The term is the fencing token of the leadership. Send it with each request to another system, and let that system reject terms
@@ -28,10 +28,8 @@ pub trait Cluster: Send + Sync {
     /// replica is then empty or incomplete, and must not be taken for the truth.
     ///
     /// To wait for a state, call [`Cluster::changed`], then this method, and await the future if the answer is false. Repeat that, and
-    /// give up when the replica ends. The default, `true`, suits members that start with a state.
-    fn has_state(&self) -> bool {
-        true
-    }
+    /// give up when the replica ends. Members that start with a state always return true.
+    fn has_state(&self) -> bool;
 
     /// Returns a future that completes when the leadership or [`Cluster::has_state`] has changed since this call. It may also complete
     /// without a change.
@@ -163,7 +161,7 @@ pub struct MemberStats {
     pub is_in_contact: bool,
     /// Number of committed log entries that it is not known to have stored. An entry holds one or more transactions.
     pub lag: u64,
-    /// Whether it reports an [overdue flush](crate::Proposer::overdue_flush).
+    /// Whether it reports an [overdue flush](crate::LogHealth::overdue_flush).
     pub is_flush_overdue: bool,
     /// The tables in which it differed from the other members at this member's last [comparison](Comparer). `None` if it was not compared.
     /// A difference stays until that member is compared again.

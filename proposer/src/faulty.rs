@@ -13,8 +13,8 @@ use std::sync::{Arc, Mutex};
 use crate::faulty::link::{Link, Role};
 use crate::sync::lock;
 use crate::{
-    AbortReason, Change, HistoryError, Outcome, Payload, Peer, Proposal, Proposer, Rejected,
-    Replica, StartError, Version, Wrapped,
+    AbortReason, Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Outcome,
+    Peer, Proposal, Proposer, Rejected, Replica, StartError, Version,
 };
 
 pub use plan::{Fault, Plan};
@@ -34,14 +34,14 @@ pub enum DropOutcome {
 ///
 /// The replica may stop it from inside a call. It then accepts nothing more, and stops when the current proposal or command
 /// returns. If the call came from a thread of the inner proposer, it stops with the next proposal or command.
-pub struct Faulty<P, T> {
+pub struct Faulty<P> {
     inner: P,
-    link: Arc<Link<T>>,
+    link: Arc<Link>,
     /// Serializes proposals and commands.
     turn: Mutex<()>,
 }
 
-impl<P: Proposer<T>, T: Payload> Faulty<P, T> {
+impl<P: Proposer> Faulty<P> {
     /// Wraps a proposer, and injects the faults of `plan`.
     #[must_use]
     pub fn new(inner: P, plan: Plan) -> Self {
@@ -146,7 +146,7 @@ impl<P: Proposer<T>, T: Payload> Faulty<P, T> {
     }
 
     /// Forwards a proposal to the inner proposer, if it continues the accepted sequence.
-    fn forward(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn forward(&self, proposal: Proposal) -> Result<(), Rejected> {
         let Proposal { id, epoch, payload } = proposal;
         let mut state = self.link.state();
         if !state.is_continued_by(id) {
@@ -162,7 +162,9 @@ impl<P: Proposer<T>, T: Payload> Faulty<P, T> {
             epoch,
             payload,
         };
-        self.inner.propose(proposal).map_err(|mut refused| {
+        // A turn would call the replica while this proposer holds its own lock, and a fault may split a group. So it passes on neither.
+        let accepted = self.inner.propose(proposal, Caller::Other);
+        accepted.map(drop).map_err(|mut refused| {
             self.link.state().sent.retain(|(_, sent)| *sent != inner);
             refused.proposal.id = id;
             refused
@@ -191,20 +193,20 @@ impl<P: Proposer<T>, T: Payload> Faulty<P, T> {
     }
 }
 
-impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+impl<P: Proposer> Proposer for Faulty<P> {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.in_turn(|| {
             if !matches!(self.link.state().role, Role::New) {
                 return Err(StartError::Started);
             }
             self.link.connect(Some(replica));
             self.inner
-                .start(Arc::clone(&self.link) as Arc<dyn Replica<T>>)
+                .start(Arc::clone(&self.link) as Arc<dyn Replica>)
                 .inspect_err(|_| self.link.connect(None))
         })
     }
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         self.in_turn(|| {
             let refused = |proposal, reason| Err(Rejected { proposal, reason });
             let id = proposal.id;
@@ -220,7 +222,7 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
                     Fault::Refuse(reason) => return refused(proposal, reason),
                     Fault::None if state.held.is_empty() => {
                         drop(state);
-                        return self.forward(proposal);
+                        return self.forward(proposal).map(|()| Accepted::default());
                     }
                     Fault::None | Fault::Hold => None,
                     Fault::Abort => Some(DropOutcome::Aborted),
@@ -232,29 +234,33 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
             if let Some(fate) = fate {
                 self.drop_in_turn(fate, &AbortReason::Superseded);
             }
-            Ok(())
+            Ok(Accepted::default())
         })
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.inner.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.inner.history(after, through, bytes_max)
     }
 
-    fn first_changes_between(
-        &self,
-        after: Version,
-        through: Version,
-        bytes: usize,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.inner.first_changes_between(after, through, bytes)
+    fn limits(&self) -> Limits {
+        self.inner.limits()
     }
 
-    fn wrapped(&self) -> Option<Wrapped<'_>> {
-        Some(Wrapped::new(&self.inner))
+    fn health(&self) -> LogHealth {
+        self.inner.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.inner.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.inner.cluster()
     }
 
     fn stop(&self) {
@@ -267,7 +273,7 @@ impl<P: Proposer<T>, T: Payload> Proposer<T> for Faulty<P, T> {
     }
 }
 
-impl<P: fmt::Debug, T> fmt::Debug for Faulty<P, T> {
+impl<P: fmt::Debug> fmt::Debug for Faulty<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = self.link.state();
         f.debug_struct("Faulty")

@@ -7,8 +7,9 @@ use std::{fmt, io};
 
 use crate::sync::lock;
 use crate::{
-    AbortReason, Applied, Change, DecodeError, Epoch, HistoryError, LogPosition, Payload, Proposal,
-    ProposalId, Proposer, Rejected, Replica, RestoreError, StartError, Tail, Version,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, DecodeError, Epoch, HistoryError, Key,
+    Limits, LogHealth, LogPosition, Proposal, ProposalId, Proposer, Rejected, Replica,
+    RestoreError, StartError, Tail, Version,
 };
 
 /// A proposer that keeps its store equal to another store, the *original*. This is SwarmKit's `ApplyStoreActions`.
@@ -17,8 +18,8 @@ use crate::{
 /// has, and refuses one that does not come next. Then give a checkpoint of the original to [`Follower::restore`], and continue from there.
 ///
 /// ```
-/// # use proposer::{Change, FollowError, Follower, Payload};
-/// fn receive<T: Payload>(follower: &Follower<T>, change: &Change<Vec<u8>>, saved: impl Fn() -> Vec<u8>) -> Result<(), FollowError> {
+/// # use proposer::{Change, FollowError, Follower};
+/// fn receive(follower: &Follower, change: &Change<Vec<u8>>, saved: impl Fn() -> Vec<u8>) -> Result<(), FollowError> {
 ///     match follower.apply(change) {
 ///         Err(error) if error.needs_checkpoint() => follower.restore(&*saved()).map(drop),
 ///         applied => applied.map(drop),
@@ -28,16 +29,16 @@ use crate::{
 ///
 /// The follower's store can be read and watched. It refuses writes, does no work of a leader, and has no state until the first transaction
 /// or checkpoint arrives. The follower keeps no log, so watches resume only from the history in the store's memory.
-pub struct Follower<T> {
+pub struct Follower {
     /// Never locked during a call of the replica, which may stop the follower.
-    connection: Mutex<Connection<T>>,
+    connection: Mutex<Connection>,
     /// The epochs that checkpoints have replaced. Locked during calls of the replica, so that they do not overlap.
     past_epochs: Mutex<Vec<Epoch>>,
 }
 
-enum Connection<T> {
+enum Connection {
     New,
-    Following(Arc<dyn Replica<T>>),
+    Following(Arc<dyn Replica>),
     Stopped,
 }
 
@@ -100,7 +101,7 @@ impl FollowError {
     }
 }
 
-impl<T: Payload> Follower<T> {
+impl Follower {
     /// Returns a follower that has not been started. Put it into an [`Arc`], and open the store on a clone.
     #[must_use]
     pub const fn new() -> Self {
@@ -141,7 +142,9 @@ impl<T: Payload> Follower<T> {
             incarnation: last.incarnation,
             version,
         };
-        let payload = T::decode(change.payload.as_ref()).map_err(FollowError::Decode)?;
+        let payload = replica
+            .decode(change.payload.as_ref())
+            .map_err(FollowError::Decode)?;
         match replica.apply(Proposal { id, epoch, payload }) {
             Applied::Accepted => Ok(Received::Applied),
             Applied::Skipped => Err(gap),
@@ -165,7 +168,7 @@ impl<T: Payload> Follower<T> {
         Ok(position)
     }
 
-    fn replica(&self) -> Result<Arc<dyn Replica<T>>, FollowError> {
+    fn replica(&self) -> Result<Arc<dyn Replica>, FollowError> {
         match &*lock(&self.connection) {
             Connection::Following(replica) => Ok(Arc::clone(replica)),
             Connection::New | Connection::Stopped => Err(FollowError::Closed),
@@ -173,14 +176,14 @@ impl<T: Payload> Follower<T> {
     }
 }
 
-impl<T: Payload> Default for Follower<T> {
+impl Default for Follower {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl<T: Payload> Proposer<T> for Follower<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+impl Proposer for Follower {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         let _calls = lock(&self.past_epochs);
         match &mut *lock(&self.connection) {
             new @ Connection::New => *new = Connection::Following(Arc::clone(&replica)),
@@ -190,7 +193,7 @@ impl<T: Payload> Proposer<T> for Follower<T> {
         Ok(())
     }
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         let reason = match *lock(&self.connection) {
             Connection::New | Connection::Following(_) => AbortReason::NotLeader { leader: None },
             Connection::Stopped => AbortReason::Stopped,
@@ -198,18 +201,36 @@ impl<T: Payload> Proposer<T> for Follower<T> {
         Err(Rejected { proposal, reason })
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
+        _: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
         let closed = |error: FollowError| HistoryError::Failed(error.to_string());
         let position = self.replica().map_err(closed)?.log_position();
         Tail::new(position, 0, 0).between(after, through)
     }
 
-    fn is_read_replica(&self) -> bool {
-        true
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: None,
+            encodes_payloads: true,
+            is_read_replica: true,
+            process: None,
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        LogHealth::default()
+    }
+
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
     }
 
     /// Does not wait for a call under way, because the reader of a checkpoint may block.
@@ -219,7 +240,7 @@ impl<T: Payload> Proposer<T> for Follower<T> {
     }
 }
 
-impl<T> fmt::Debug for Follower<T> {
+impl fmt::Debug for Follower {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Follower").finish_non_exhaustive()
     }

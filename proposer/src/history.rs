@@ -1,10 +1,12 @@
 //! Committed transactions, read back from the log.
 
-use crate::{Epoch, Payload, Version};
+use std::sync::Arc;
+
+use crate::{Epoch, Payload, Proposal, Version};
 
 /// One committed transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change<T> {
+pub struct Change<T = Arc<dyn Payload>> {
     /// Its version.
     pub version: Version,
     /// The history that it belongs to.
@@ -13,16 +15,24 @@ pub struct Change<T> {
     pub payload: T,
 }
 
-impl<T: Payload> Change<T> {
+impl Change {
+    /// Returns the transaction that a proposal becomes when it is committed. Both share the payload.
+    #[must_use]
+    pub fn of(proposal: &Proposal) -> Self {
+        Self {
+            version: proposal.id.version,
+            epoch: proposal.epoch,
+            payload: Arc::clone(&proposal.payload),
+        }
+    }
+
     /// Returns the transaction with its payload as bytes, as a [`Follower`](crate::Follower) takes it.
     #[must_use]
     pub fn encoded(&self) -> Change<Vec<u8>> {
-        let mut payload = Vec::with_capacity(self.payload.encoded_len());
-        self.payload.encode(&mut payload);
         Change {
             version: self.version,
             epoch: self.epoch,
-            payload,
+            payload: self.payload.to_vec(),
         }
     }
 }

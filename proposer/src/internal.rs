@@ -3,7 +3,6 @@
 pub mod ahead;
 pub mod backup;
 mod budget;
-pub mod erased;
 #[cfg(unix)]
 pub mod files;
 pub mod limits;

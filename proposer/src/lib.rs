@@ -1,6 +1,5 @@
 //! [Writing a proposer]: crate#in-the-repository
 //! [`proposer-journal`]: crate#in-the-repository
-//! [`AnyProposer`]: AnyProposer
 //! [`Cluster`]: Cluster
 //! [`Epoch`]: Epoch
 //! [`Faulty`]: Faulty
@@ -16,7 +15,6 @@
 //! [`Replica`]: Replica
 //! [`Term`]: Term
 //! [`Version`]: Version
-//! [`Wrapped`]: Wrapped
 //!
 #![doc = include_str!("../README.md")]
 //!
@@ -29,7 +27,11 @@
 
 mod version;
 
+mod payload;
+
 mod proposal;
+
+mod accepted;
 
 mod history;
 
@@ -44,8 +46,6 @@ mod log_stats;
 pub mod process;
 
 mod proposer;
-
-mod wrapped;
 
 mod replica;
 
@@ -79,6 +79,7 @@ mod sync;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 
+pub use accepted::{Accepted, Caller, Turn};
 pub use cluster::{
     Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler, Instances, MemberStats,
 };
@@ -90,14 +91,12 @@ pub use history::{Change, HistoryError};
 pub use log_stats::LogStats;
 pub use loopback::{Loopback, LoopbackOptions};
 pub use membership::{MemberId, RequestError};
-pub use proposal::{
-    AbortReason, DecodeError, Outcome, Payload, Peer, Proposal, ProposalId, Rejected,
-};
-pub use proposer::{AnyProposer, FLUSH_OVERDUE_AFTER, Proposer};
+pub use payload::{DecodeError, Payload};
+pub use proposal::{AbortReason, Outcome, Peer, Proposal, ProposalId, Rejected};
+pub use proposer::{FLUSH_OVERDUE_AFTER, Limits, LogHealth, Proposer};
 pub use quorum::{Confirmation, Quorum};
 pub use replica::{Applied, FirstState, LogPosition, Replica, RestoreError};
 pub use stamp::{NewerFormat, Release, Stamp};
 pub use start_error::{DatabaseProblem, StartError};
 pub use tail::{Evicted, Tail};
 pub use version::{Epoch, Incarnation, Term, Version};
-pub use wrapped::Wrapped;

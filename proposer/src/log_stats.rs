@@ -10,7 +10,7 @@ const BOUNDS: [u64; 9] = [
     250, 1_000, 2_500, 10_000, 25_000, 100_000, 500_000, 1_000_000, 5_000_000,
 ];
 
-/// Statistics of a log on disk, since its start. See [`Proposer::log_stats`](crate::Proposer::log_stats).
+/// Statistics of a log on disk, since its start. See [`Proposer::health`](crate::Proposer::health).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogStats {

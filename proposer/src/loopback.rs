@@ -12,8 +12,8 @@ use crate::calling_thread::CallingThread;
 use crate::sync::lock;
 use crate::tail::Tail;
 use crate::{
-    AbortReason, Applied, Change, HistoryError, LogPosition, Payload, Proposal, ProposalId,
-    Proposer, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth,
+    LogPosition, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Term, Version,
 };
 
 /// Number of committed transactions to keep: as many as SwarmKit logs between two checkpoints.
@@ -24,7 +24,7 @@ const HISTORY_BYTES_MAX: usize = 64 << 20;
 /// Options of a [`Loopback`]. Later releases may add some, so end a list of them with `..LoopbackOptions::default()`.
 #[derive(Clone, Debug)]
 pub struct LoopbackOptions {
-    /// Number of committed transactions to keep for [`Proposer::changes_between`]. Default: 10 000.
+    /// Number of committed transactions to keep for [`Proposer::history`]. Default: 10 000.
     pub history_entries_max: usize,
     /// Their total encoded size in bytes. Default: 64 MiB.
     pub history_bytes_max: usize,
@@ -47,30 +47,30 @@ impl Default for LoopbackOptions {
 /// It is always the leader, with a term greater than any that the replica has seen.
 ///
 /// A waker that runs during a commit may stop the log, which then stops when that commit ends.
-pub struct Loopback<T> {
+pub struct Loopback {
     options: LoopbackOptions,
     payload_bytes_max: Option<usize>,
     /// Locked during calls of the replica, so that they do not overlap. Lock order: `role`, then `history`.
-    role: Mutex<Role<T>>,
+    role: Mutex<Role>,
     /// The thread that holds `role` during a call, so that it does not deadlock with itself.
     caller: CallingThread,
     /// Set by `stop` if it is called from inside the replica. `role` is updated when the replica returns.
     is_stopped: AtomicBool,
     /// Not locked during calls of the replica, so that code notified of a transaction can read it back from the log.
-    history: Mutex<Tail<T>>,
+    history: Mutex<Tail>,
 }
 
-enum Role<T> {
+enum Role {
     New,
     Leading {
-        replica: Arc<dyn Replica<T>>,
+        replica: Arc<dyn Replica>,
         term: Term,
         accepted: LogPosition,
     },
     Ended(AbortReason),
 }
 
-impl<T: Payload> Loopback<T> {
+impl Loopback {
     /// Returns a log that has not been started.
     #[must_use]
     pub fn new() -> Self {
@@ -110,21 +110,21 @@ impl<T: Payload> Loopback<T> {
     }
 
     /// Stops accepting proposals and drops the replica. Holds no lock meanwhile, because this may be the last reference.
-    fn end(mut role: MutexGuard<'_, Role<T>>, reason: AbortReason) {
+    fn end(mut role: MutexGuard<'_, Role>, reason: AbortReason) {
         let before = std::mem::replace(&mut *role, Role::Ended(reason));
         drop(role);
         drop(before);
     }
 }
 
-impl<T: Payload> Default for Loopback<T> {
+impl Default for Loopback {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl<T: Payload> Proposer<T> for Loopback<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+impl Proposer for Loopback {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         let mut role = lock(&self.role);
         let Role::New = &*role else {
             return Err(StartError::Started);
@@ -151,11 +151,7 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
         Ok(())
     }
 
-    fn encodes_payloads(&self) -> bool {
-        false
-    }
-
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         let refused = |proposal, reason| Err(Rejected { proposal, reason });
         // Declared first, so that it is dropped last, after the locks are released.
         let _evicted;
@@ -182,17 +178,8 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
             return refused(proposal, AbortReason::TooLarge { size, max });
         }
         *accepted = LogPosition::of(&proposal);
-        let Proposal {
-            id,
-            epoch,
-            ref payload,
-        } = proposal;
-        let change = Change {
-            version: id.version,
-            epoch,
-            payload: payload.clone(),
-        };
-        _evicted = lock(&self.history).push(change, payload.kept_len());
+        let id = proposal.id;
+        _evicted = lock(&self.history).push(Change::of(&proposal), proposal.payload.kept_len());
         let call = self.caller.call();
         let applied = catch_unwind(AssertUnwindSafe(|| replica.apply(proposal)));
         drop(call);
@@ -200,24 +187,42 @@ impl<T: Payload> Proposer<T> for Loopback<T> {
             if self.is_stopped.load(Ordering::Relaxed) {
                 Self::end(role, AbortReason::Stopped);
             }
-            return Ok(());
+            return Ok(Accepted::default());
         }
         let (replica, reason) = (Arc::clone(replica), failure(id, applied.as_ref().ok()));
         Self::end(role, reason.clone());
         replica.end(reason);
-        applied.map_or_else(|panic| resume_unwind(panic), |_| Ok(()))
+        applied.map_or_else(|panic| resume_unwind(panic), |_| Ok(Accepted::default()))
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
+        _: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
         lock(&self.history).between(after, through)
     }
 
-    fn payload_bytes_max(&self) -> Option<usize> {
-        self.payload_bytes_max
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: self.payload_bytes_max,
+            encodes_payloads: false,
+            is_read_replica: false,
+            process: None,
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        LogHealth::default()
+    }
+
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
     }
 
     fn stop(&self) {
@@ -242,7 +247,7 @@ fn failure(id: ProposalId, applied: Option<&Applied>) -> AbortReason {
     })
 }
 
-impl<T: Clone> fmt::Debug for Loopback<T> {
+impl fmt::Debug for Loopback {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let history = lock(&self.history);
         f.debug_struct("Loopback")

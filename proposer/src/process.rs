@@ -5,7 +5,7 @@ use std::process;
 
 use crate::{AbortReason, StartError};
 
-/// The process that has opened a log: see [`Proposer::process`](crate::Proposer::process).
+/// The process that has opened a log: see [`Limits::process`](crate::Limits::process).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Process(u32);
 

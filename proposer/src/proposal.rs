@@ -2,10 +2,10 @@
 //!
 //! The same type serves for submitting a transaction and for applying it, on the replica that made it and on all others.
 
-use std::error::Error;
 use std::fmt;
+use std::sync::Arc;
 
-use crate::{Epoch, Incarnation, Term, Version};
+use crate::{Epoch, Incarnation, Payload, Term, Version};
 
 /// The ID of a proposal, unique within a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -28,9 +28,9 @@ impl fmt::Display for ProposalId {
     }
 }
 
-/// A transaction in flight through the log.
+/// A transaction in flight through the log. With `T = &[u8]`, it is one that a log has read and not decoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proposal<T> {
+pub struct Proposal<T = Arc<dyn Payload>> {
     /// Its ID.
     pub id: ProposalId,
     /// The history that it belongs to. A proposal that restores a backup begins a new one.
@@ -41,83 +41,10 @@ pub struct Proposal<T> {
 
 impl<T> Proposal<T> {
     /// Whether this proposal restores a backup over one of the epoch `current`. It may then exceed the log's
-    /// [limit](crate::Proposer::payload_bytes_max). The first transaction of an empty store has a new epoch, too, but is no restore.
+    /// [limit](crate::Limits::payload_bytes_max). The first transaction of an empty store has a new epoch, too, but is no restore.
     #[must_use]
     pub fn is_restore_over(&self, current: Epoch) -> bool {
         self.epoch != current && self.id.version != Version::ZERO.next()
-    }
-}
-
-/// Why bytes could not be decoded.
-pub type DecodeError = Box<dyn Error + Send + Sync>;
-
-/// A payload that a durable or remote log can carry.
-///
-/// # Correctness
-/// - Decoding an encoded payload returns an equal payload.
-/// - `encode` appends exactly `encoded_len` bytes.
-/// - `decode` accepts any bytes without panicking.
-pub trait Payload: Clone + Send + Sync + Sized + 'static {
-    /// Returns the number of bytes that [`Payload::encode`] appends.
-    fn encoded_len(&self) -> usize;
-
-    /// Appends the encoded form.
-    fn encode(&self, out: &mut Vec<u8>);
-
-    /// Whether applying this payload makes the checkpoint larger.
-    ///
-    /// When the disk is full, a log rejects such payloads and reserves the remaining space for others, such as deletions. It calls
-    /// this method only then.
-    fn grows(&self) -> bool {
-        true
-    }
-
-    /// Returns a smaller payload that changes the state in the same way, if there is one.
-    ///
-    /// When the disk is full, a log stores it instead of a payload that does not grow the state. The replica that made the
-    /// proposal still gets the original.
-    fn shortened(&self) -> Option<Self> {
-        None
-    }
-
-    /// Returns how many of the encoded bytes do not count towards the log's [limit](crate::Proposer::payload_bytes_max). A log calls this
-    /// only for a payload above its limit.
-    ///
-    /// A store exempts the largest object that a transaction deletes. So each stored object can be deleted, however large it has become.
-    fn exempt_len(&self) -> usize {
-        0
-    }
-
-    /// Returns the encoded size of the data that a clone of the payload keeps alive. A log counts it for its history in memory.
-    ///
-    /// A store's transaction also keeps the objects that it has replaced, which may be much larger than the new ones.
-    fn kept_len(&self) -> usize {
-        self.encoded_len()
-    }
-
-    /// Decodes a payload.
-    ///
-    /// # Errors
-    /// If the bytes are not an encoded payload.
-    fn decode(bytes: &[u8]) -> Result<Self, DecodeError>;
-
-    /// Describes the formats in which this program writes payloads. [`Payload::check_formats`] reads the description.
-    ///
-    /// The default returns no bytes, for payloads that all releases can read.
-    #[must_use]
-    fn formats() -> Vec<u8> {
-        Vec::new()
-    }
-
-    /// Checks that this program can decode payloads in these formats.
-    ///
-    /// While the members of a cluster run different releases, a log uses this to choose a leader whose payloads most of them can read.
-    ///
-    /// # Errors
-    /// If it cannot decode them. The error says what is too new.
-    fn check_formats(formats: &[u8]) -> Result<(), DecodeError> {
-        let _ = formats;
-        Ok(())
     }
 }
 
@@ -243,7 +170,7 @@ pub enum AbortReason {
         "this member was removed from its cluster; use another member, or let the leader add this one again and then restart it"
     )]
     Removed,
-    /// Nothing commits here, and the disk of this member or of a voter hangs: a flush is [overdue](crate::Proposer::overdue_flush).
+    /// Nothing commits here, and the disk of this member or of a voter hangs: a flush is [overdue](crate::LogHealth::overdue_flush).
     #[error("{}", flush_overdue(hanging, missing))]
     FlushOverdue {
         /// The members whose disks hang.
@@ -281,9 +208,9 @@ impl AbortReason {
 
 /// A rejected proposal, returned to its owner. It is not in the log.
 #[derive(Debug)]
-pub struct Rejected<T> {
+pub struct Rejected {
     /// The unchanged proposal.
-    pub proposal: Proposal<T>,
+    pub proposal: Proposal,
     /// Why it was rejected.
     pub reason: AbortReason,
 }

@@ -1,16 +1,15 @@
 //! The log's side of the interface between a store and its log.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::process::Process;
 use crate::{
-    Change, Cluster, HistoryError, Key, LogStats, Proposal, ProposalId, Quorum, Rejected, Replica,
-    StartError, Version, Wrapped,
+    Accepted, Caller, Change, Cluster, HistoryError, Key, LogStats, Proposal, Rejected, Replica,
+    StartError, Version,
 };
 
-/// A flush that has taken this long is [overdue](Proposer::overdue_flush). A busy disk takes a second at times.
+/// A flush that has taken this long is [overdue](LogHealth::overdue_flush). A busy disk takes a second at times.
 pub const FLUSH_OVERDUE_AFTER: Duration = Duration::from_secs(5);
 
 /// A replicated (or durable, or merely ordered) log of transactions. A [`Replica`] submits proposals in version order, without
@@ -27,161 +26,62 @@ pub const FLUSH_OVERDUE_AFTER: Duration = Duration::from_secs(5);
 /// - If a proposal is dropped, all later ones of its term and incarnation are dropped too (the suffix property).
 /// - While a proposal that was settled as unknown may still be applied, the proposer rejects new proposals of the same term. They would
 ///   reuse its version, and replicas cannot always tell which of the two a later proposal was built on.
-/// - Calls to the replica never overlap, except that [`Replica::save`] may run concurrently with any other call.
+/// - Calls to the replica never overlap, except for its questions, such as [`Replica::save`] and [`Replica::decode`].
 /// - The proposer may call the replica from inside `propose`, but only `end`, or `apply` and `settle` for proposals that this
 ///   replica submitted, up to the current one. It must not pass on proposals of other replicas, or call `restore`, `lead` or
 ///   `follow` there.
-/// - During a call of the replica, user code may read the history, ask for statistics or call `stop`, on the same thread. So hold no lock
+/// - During a call of the replica, user code may read the history, ask for the health or call `stop`, on the same thread. So hold no lock
 ///   then that they need. `stop` returns at once there, and the transaction that is being applied is already in the history.
 /// - Versions can [leap](Version::follows) when an epoch begins.
 ///
-/// `testing::duties` lists what the conformance suite checks.
-pub trait Proposer<T>: Send + Sync + 'static {
+/// `testing::duties` lists what the conformance suite checks. No method has a default, so a wrapper cannot forget to forward one.
+pub trait Proposer: Send + Sync + 'static {
     /// Connects the replica, restores its state (checkpoint, then the log), and starts to accept proposals. After it returns,
     /// the replica has everything that this proposer knows to be committed. A proposer that leads from the start calls
     /// [`Replica::lead`] before it returns.
     ///
     /// # Errors
     /// If the stored log or state cannot be read. Nothing on disk is changed then.
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError>;
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError>;
 
-    /// Submits a proposal. Does not wait for its replication.
+    /// Submits a proposal. Does not wait for its replication. `Ok(Accepted::default())` is always a correct way to accept it.
     ///
     /// # Errors
     /// If the proposal is not in the log and never will be. The error contains the proposal and the reason.
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>>;
-
-    /// Calls `submit` once, which may [propose](Proposer::propose). The caller waits for that proposal next, and holds no lock of the
-    /// replica. So an idle log may make the proposal durable and apply it on this thread, before this method returns.
-    ///
-    /// The default only calls `submit`, and is always correct. A wrapper may forward this method if its `propose` never waits.
-    ///
-    /// # Blocking
-    /// May wait for the disk. Async code must not call it.
-    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
-        submit();
-    }
-
-    /// Whether the proposal that [`Proposer::propose`] has just accepted ends together with its predecessor: one call of
-    /// [`Replica::apply_group`] gets both, or one outcome drops both. A store then frees the state between them at once.
-    ///
-    /// The default, `false`, is always correct. A proposer that wraps another one may forward this method only if it keeps groups whole.
-    fn joins_previous(&self, id: ProposalId) -> bool {
-        let _ = id;
-        false
-    }
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected>;
 
     /// Returns the committed transactions with `after < version <= through`, in ascending order and without gaps.
     ///
-    /// # Errors
-    /// If the log does not contain all of them.
-    ///
-    /// # Blocking
-    /// May read from disk.
-    fn changes_between(
-        &self,
-        after: Version,
-        through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError>;
-
-    /// Like [`Proposer::changes_between`], but stops once the encoded size of the returned transactions reaches `bytes`. Returns
-    /// at least one transaction, if there is any.
-    ///
-    /// Use it to read a long history in pieces. The default implementation returns everything, which suits a log that is in memory
-    /// anyway.
+    /// It may stop early once the encoded size of the returned transactions reaches `bytes_max`, but returns at least one, if there is
+    /// any. So a long history can be read in pieces, and `usize::MAX` asks for all of it. A payload may be a plain `Vec<u8>`.
     ///
     /// # Errors
     /// If the log does not contain all of the returned range, or the versions are out of order.
     ///
     /// # Blocking
     /// May read from disk.
-    fn first_changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-        bytes: usize,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        let _ = bytes;
-        self.changes_between(after, through)
-    }
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError>;
 
-    /// Names the proposer that this one wraps: return `Some(Wrapped::new(&self.inner))`. The default, `None`, suits a log of its own.
-    ///
-    /// The defaults of the next seven methods ask that proposer, and so will those of later methods. Without it, a store writes plain
-    /// backups of an encrypted log, and answers from old state after its member was replaced. `testing::wrapper_conformance` checks this.
-    fn wrapped(&self) -> Option<Wrapped<'_>> {
-        None
-    }
+    /// Returns the facts that do not change after the start. A store asks once, right after [`Proposer::start`].
+    fn limits(&self) -> Limits;
 
-    /// Returns the quorum that confirms a leadership. `None` suits a log with a single replica.
-    fn quorum(&self) -> Option<&dyn Quorum> {
-        let inner = self.wrapped()?;
-        (inner.quorum)(inner.proposer)
-    }
-
-    /// Returns the members of a replicated log. With `None`, commands are not forwarded to a leader. The store knows its role either way,
-    /// from [`Replica::lead`] and [`Replica::follow`].
-    fn cluster(&self) -> Option<&dyn Cluster> {
-        let inner = self.wrapped()?;
-        (inner.cluster)(inner.proposer)
-    }
-
-    /// Returns how long the log has been waiting for its disk, once that is [`FLUSH_OVERDUE_AFTER`] or longer. Does not wait for the disk.
-    ///
-    /// `None` suits a log without a disk.
-    fn overdue_flush(&self) -> Option<Duration> {
-        let inner = self.wrapped()?;
-        (inner.overdue_flush)(inner.proposer)
-    }
-
-    /// Returns the size of the log, its flush times and its checkpoints, for metrics. Does not wait for the disk.
-    ///
-    /// `None` suits a log without a disk.
-    fn log_stats(&self) -> Option<LogStats> {
-        let inner = self.wrapped()?;
-        (inner.log_stats)(inner.proposer)
-    }
-
-    /// Returns the size above which the log refuses a payload as [too large](crate::AbortReason::TooLarge), in bytes. A
-    /// [restore](Proposal::is_restore_over) may be larger, and [exempt bytes](crate::Payload::exempt_len) should not count. A store uses
-    /// this to choose batches and portions that fit.
-    ///
-    /// `None` suits a log without a limit. If the log refuses a payload all the same, the store learns the limit from that refusal.
-    fn payload_bytes_max(&self) -> Option<usize> {
-        let inner = self.wrapped()?;
-        (inner.payload_bytes_max)(inner.proposer)
-    }
-
-    /// Whether this is the log of a read replica, such as a [`Follower`](crate::Follower): it never leads, and never confirms a read.
-    fn is_read_replica(&self) -> bool {
-        self.wrapped()
-            .is_some_and(|inner| (inner.is_read_replica)(inner.proposer))
-    }
+    /// Returns the state of the log's disk. Never waits for that disk.
+    fn health(&self) -> LogHealth;
 
     /// Returns the key that encrypts the log's files, also after a stop. A store encrypts its backups with it, and not at all with `None`.
     ///
     /// # Blocking
     /// Blocks while the key is being changed.
-    fn key(&self) -> Option<Key> {
-        let inner = self.wrapped()?;
-        (inner.key)(inner.proposer)
-    }
+    fn key(&self) -> Option<Key>;
 
-    /// Whether the log encodes the payloads that it is given. A store then prepares their bytes while it builds a transaction.
-    ///
-    /// The default is true. Return false to save that work if the log keeps payloads only as values, like [`Loopback`](crate::Loopback).
-    fn encodes_payloads(&self) -> bool {
-        self.wrapped()
-            .is_none_or(|inner| (inner.encodes_payloads)(inner.proposer))
-    }
-
-    /// Returns the process that has opened the log. A store asks once, and then refuses the calls of a forked child.
-    ///
-    /// Implement it if the log has threads, files or connections: record [`Process::current`] when you open it. The default is `None`.
-    fn process(&self) -> Option<Process> {
-        let inner = self.wrapped()?;
-        (inner.process)(inner.proposer)
-    }
+    /// Returns the members of a replicated log. `None` suits a log with a single replica: the store then confirms no read, and forwards
+    /// no command. It knows its role either way, from [`Replica::lead`] and [`Replica::follow`].
+    fn cluster(&self) -> Option<&dyn Cluster>;
 
     /// Stops accepting proposals, applies or settles those already accepted, and drops the reference to the replica.
     ///
@@ -192,137 +92,87 @@ pub trait Proposer<T>: Send + Sync + 'static {
     fn stop(&self);
 }
 
-/// Lets the owner of the proposer keep a handle, for example to read statistics while a store uses it.
-impl<T, P: Proposer<T>> Proposer<T> for Arc<P> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
-        (**self).start(replica)
-    }
-
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
-        (**self).propose(proposal)
-    }
-
-    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
-        (**self).commit_on_this_thread(submit);
-    }
-
-    fn joins_previous(&self, id: ProposalId) -> bool {
-        (**self).joins_previous(id)
-    }
-
-    fn changes_between(
-        &self,
-        after: Version,
-        through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        (**self).changes_between(after, through)
-    }
-
-    fn first_changes_between(
-        &self,
-        after: Version,
-        through: Version,
-        bytes: usize,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        (**self).first_changes_between(after, through, bytes)
-    }
-
-    fn wrapped(&self) -> Option<Wrapped<'_>> {
-        Some(Wrapped::new(&**self))
-    }
-
-    fn stop(&self) {
-        (**self).stop();
-    }
+/// The facts about a log that do not change after its start. See [`Proposer::limits`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// The size above which the log refuses a payload as [too large](crate::AbortReason::TooLarge), in bytes. A
+    /// [restore](Proposal::is_restore_over) may be larger, and [exempt bytes](crate::Payload::exempt_len) should not count. A store uses
+    /// this to choose batches and portions that fit.
+    ///
+    /// `None` suits a log without a limit. If the log refuses a payload all the same, the store learns the limit from that refusal.
+    pub payload_bytes_max: Option<usize>,
+    /// Whether the log encodes the payloads that it is given. A store then prepares their bytes while it builds a transaction.
+    ///
+    /// False saves that work if the log keeps payloads only as values, like [`Loopback`](crate::Loopback).
+    pub encodes_payloads: bool,
+    /// Whether this is the log of a read replica, such as a [`Follower`](crate::Follower): it never leads, and never confirms a read.
+    pub is_read_replica: bool,
+    /// The process that has opened the log. A store refuses the calls of a forked child.
+    ///
+    /// A log with threads, files or connections records [`Process::current`] when it is opened. `None` suits a log in memory.
+    pub process: Option<Process>,
 }
 
-/// A proposer of any type, so that the type of a store need not name its log.
-pub struct AnyProposer<T>(Box<dyn Proposer<T>>);
-
-impl<T> AnyProposer<T> {
-    /// Hides the type of a proposer.
-    pub fn new(proposer: impl Proposer<T>) -> Self {
-        Self(Box::new(proposer))
-    }
+/// The state of a log's disk. The default suits a log without a disk. See [`Proposer::health`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LogHealth {
+    /// How long the log has been waiting for its disk, once that is [`FLUSH_OVERDUE_AFTER`] or longer.
+    pub overdue_flush: Option<Duration>,
+    /// The size of the log, its flush times and its checkpoints.
+    pub stats: Option<LogStats>,
 }
 
-impl<T> fmt::Debug for AnyProposer<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AnyProposer").finish_non_exhaustive()
-    }
+/// Implements [`Proposer`] for a pointer to a proposer.
+macro_rules! forward {
+    ($(#[$doc:meta])* $pointer:ident) => {
+        $(#[$doc])*
+        impl<P: Proposer + ?Sized> Proposer for $pointer<P> {
+            fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
+                (**self).start(replica)
+            }
+
+            fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
+                (**self).propose(proposal, caller)
+            }
+
+            fn history(
+                &self,
+                after: Version,
+                through: Version,
+                bytes_max: usize,
+            ) -> Result<Vec<Change>, HistoryError> {
+                (**self).history(after, through, bytes_max)
+            }
+
+            fn limits(&self) -> Limits {
+                (**self).limits()
+            }
+
+            fn health(&self) -> LogHealth {
+                (**self).health()
+            }
+
+            fn key(&self) -> Option<Key> {
+                (**self).key()
+            }
+
+            fn cluster(&self) -> Option<&dyn Cluster> {
+                (**self).cluster()
+            }
+
+            fn stop(&self) {
+                (**self).stop();
+            }
+        }
+    };
 }
 
-impl<T: 'static> Proposer<T> for AnyProposer<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
-        self.0.start(replica)
-    }
+forward! {
+    /// Lets the owner of the proposer keep a handle, for example to read statistics while a store uses it.
+    Arc
+}
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
-        self.0.propose(proposal)
-    }
-
-    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
-        self.0.commit_on_this_thread(submit);
-    }
-
-    fn joins_previous(&self, id: ProposalId) -> bool {
-        self.0.joins_previous(id)
-    }
-
-    fn encodes_payloads(&self) -> bool {
-        self.0.encodes_payloads()
-    }
-
-    fn process(&self) -> Option<Process> {
-        self.0.process()
-    }
-
-    fn changes_between(
-        &self,
-        after: Version,
-        through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.0.changes_between(after, through)
-    }
-
-    fn first_changes_between(
-        &self,
-        after: Version,
-        through: Version,
-        bytes: usize,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.0.first_changes_between(after, through, bytes)
-    }
-
-    fn quorum(&self) -> Option<&dyn Quorum> {
-        self.0.quorum()
-    }
-
-    fn cluster(&self) -> Option<&dyn Cluster> {
-        self.0.cluster()
-    }
-
-    fn overdue_flush(&self) -> Option<Duration> {
-        self.0.overdue_flush()
-    }
-
-    fn log_stats(&self) -> Option<LogStats> {
-        self.0.log_stats()
-    }
-
-    fn payload_bytes_max(&self) -> Option<usize> {
-        self.0.payload_bytes_max()
-    }
-
-    fn is_read_replica(&self) -> bool {
-        self.0.is_read_replica()
-    }
-
-    fn key(&self) -> Option<Key> {
-        self.0.key()
-    }
-
-    fn stop(&self) {
-        self.0.stop();
-    }
+forward! {
+    /// Lets a program choose its log at run time, as a `Box<dyn Proposer>`.
+    Box
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::{AbortReason, Term};
 
-/// The replicas that can replace a leader without its knowledge.
+/// The replicas that can replace a leader without its knowledge. Every [`Cluster`](crate::Cluster) is a quorum.
 ///
 /// A transaction without changes has no proposal whose commit would show that it read the newest state. So the store asks the quorum
 /// before it returns the result.
@@ -29,13 +29,9 @@ pub trait Quorum {
     /// Answers once this replica, which must lead, leads a term above `passed`. Does not wait, and does not call the replica.
     ///
     /// A store calls this before it restores a state of another history, whose terms other systems may have seen as
-    /// [fencing tokens](crate::Cluster::leading_term). The default answers at once, which suits a log without a
-    /// [`Cluster`](crate::Cluster): the store then [raises the token](Term::fencing_token) itself. With a `Cluster`, implement this
-    /// method, or the store refuses such a restore.
-    fn raise_term(&self, passed: Term, confirmation: Confirmation) {
-        let _ = passed;
-        confirmation.answer(Ok(()));
-    }
+    /// [fencing tokens](crate::Cluster::leading_term). If the log cannot raise its term, answer `Ok` at once. The store then finds
+    /// that the term is too small, and refuses the restore.
+    fn raise_term(&self, passed: Term, confirmation: Confirmation);
 }
 
 type Callback = Box<dyn FnOnce(Result<(), AbortReason>) + Send>;

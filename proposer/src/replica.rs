@@ -1,10 +1,11 @@
 //! The store's side of the interface between a store and its log.
 
+use std::sync::Arc;
 use std::{fmt, io};
 
 use crate::{
-    AbortReason, Change, Epoch, Incarnation, NewerFormat, Outcome, Peer, Proposal, ProposalId,
-    Term, Version,
+    AbortReason, Change, DecodeError, Epoch, Incarnation, NewerFormat, Outcome, Payload, Peer,
+    Proposal, ProposalId, Term, Version,
 };
 
 /// A state machine that a [`Proposer`](crate::Proposer) drives; the store implements it.
@@ -18,9 +19,11 @@ use crate::{
 ///   skipped one.
 /// - `end` ends all proposals of this replica that are still in flight. They may or may not be in the log.
 /// - No method calls the proposer.
-pub trait Replica<T>: Send + Sync {
+pub trait Replica: Send + Sync {
     /// Applies a committed proposal: makes it visible, and notifies watchers and waiters.
-    fn apply(&self, proposal: Proposal<T>) -> Applied;
+    ///
+    /// The payload may have any type, such as a `Vec<u8>` that the log has read. The replica decodes its bytes then.
+    fn apply(&self, proposal: Proposal) -> Applied;
 
     /// Applies committed proposals in order, like repeated calls of [`apply`](Replica::apply), but more efficiently. Stops after
     /// the first that is not accepted. Returns the result of the last one applied.
@@ -28,7 +31,7 @@ pub trait Replica<T>: Send + Sync {
     /// Takes each proposal from the iterator only after the previous one was applied, and leaves the rest there when it stops.
     /// Several proposals may become visible at once. Waiters are notified before this method returns, but possibly after later proposals
     /// were applied.
-    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal<T>>) -> Applied {
+    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal>) -> Applied {
         for proposal in group {
             let applied = self.apply(proposal);
             if applied != Applied::Accepted {
@@ -60,6 +63,34 @@ pub trait Replica<T>: Send + Sync {
         Ok(())
     }
 
+    /// Decodes a payload. Accepts any bytes without panicking.
+    ///
+    /// Any thread may call this at any time, also during other calls and after [`end`](Replica::end). So a log can decode on several
+    /// threads, and refuse a payload before it stores it.
+    ///
+    /// # Errors
+    /// If the bytes are not an encoded payload.
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError>;
+
+    /// Describes the formats in which this program writes payloads. [`Replica::check_formats`] reads the description. Like
+    /// [`decode`](Replica::decode), both may be called at any time.
+    ///
+    /// The default returns no bytes, for payloads that all releases can read.
+    fn formats(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    /// Checks that this program can decode payloads in these formats.
+    ///
+    /// While the members of a cluster run different releases, a log uses this to choose a leader whose payloads most of them can read.
+    ///
+    /// # Errors
+    /// If it cannot decode them. The error says what is too new.
+    fn check_formats(&self, formats: &[u8]) -> Result<(), DecodeError> {
+        let _ = formats;
+        Ok(())
+    }
+
     /// Called when proposals of this replica were dropped.
     fn settle(&self, outcome: Outcome);
 
@@ -72,8 +103,8 @@ pub trait Replica<T>: Send + Sync {
     /// as in flight: it is rejected after this call.
     fn follow(&self, leader: Option<Peer>);
 
-    /// Called when the log has failed and commits nothing more. Only calls of [`save`](Replica::save),
-    /// [`state_bytes`](Replica::state_bytes) and [`log_position`](Replica::log_position) may follow.
+    /// Called when the log has failed and commits nothing more. Only questions may follow, such as [`save`](Replica::save),
+    /// [`decode`](Replica::decode) and [`log_position`](Replica::log_position).
     ///
     /// The replica should pass the reason on to writers, watchers and waiters.
     fn end(&self, reason: AbortReason);
@@ -105,7 +136,7 @@ pub trait Replica<T>: Send + Sync {
     /// change the replica.
     ///
     /// A log commits it when the end of its history may be lost, so that no watch resumes from there. The default returns `None`.
-    fn new_epoch_after(&self, last: LogPosition) -> Option<Change<T>> {
+    fn new_epoch_after(&self, last: LogPosition) -> Option<Change> {
         let _ = last;
         None
     }

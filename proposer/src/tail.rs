@@ -9,11 +9,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::{Change, Epoch, HistoryError, LogPosition, Version};
 
-/// Recent transactions, in memory, for implementations of [`Proposer::changes_between`](crate::Proposer::changes_between).
+/// Recent transactions, in memory, for implementations of [`Proposer::history`](crate::Proposer::history).
 ///
 /// Adding a transaction evicts the oldest ones, so that number and size stay within the limits.
-pub struct Tail<T> {
-    changes: VecDeque<(Change<T>, usize)>,
+pub struct Tail {
+    changes: VecDeque<(Change, usize)>,
     bytes: usize,
     entries_max: usize,
     bytes_max: usize,
@@ -25,19 +25,19 @@ pub struct Tail<T> {
 ///
 /// Dropping a payload runs user code, which may call the log. Panics are caught here, because they must not affect the commit.
 #[must_use = "drop it while no lock is held"]
-pub struct Evicted<T> {
-    first: Option<Change<T>>,
-    others: Vec<Change<T>>,
+pub struct Evicted {
+    first: Option<Change>,
+    others: Vec<Change>,
 }
 
-impl<T> fmt::Debug for Evicted<T> {
+impl fmt::Debug for Evicted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let len = usize::from(self.first.is_some()) + self.others.len();
         f.debug_struct("Evicted").field("len", &len).finish()
     }
 }
 
-impl<T> Drop for Evicted<T> {
+impl Drop for Evicted {
     fn drop(&mut self) {
         let free = |change| drop(catch_unwind(AssertUnwindSafe(|| drop(change))));
         if let Some(first) = self.first.take() {
@@ -49,7 +49,7 @@ impl<T> Drop for Evicted<T> {
     }
 }
 
-impl<T> fmt::Debug for Tail<T> {
+impl fmt::Debug for Tail {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tail")
             .field("len", &self.changes.len())
@@ -58,7 +58,7 @@ impl<T> fmt::Debug for Tail<T> {
     }
 }
 
-impl<T: Clone> Tail<T> {
+impl Tail {
     /// Returns an empty tail of a history that has reached `position`.
     #[must_use]
     pub fn new(position: LogPosition, entries_max: usize, bytes_max: usize) -> Self {
@@ -76,7 +76,7 @@ impl<T: Clone> Tail<T> {
     ///
     /// # Panics
     /// If its version does not [follow](Version::follows) the newest one.
-    pub fn push(&mut self, change: Change<T>, size: usize) -> Evicted<T> {
+    pub fn push(&mut self, change: Change, size: usize) -> Evicted {
         assert!(change.version.follows(self.current), "a history has no gap");
         let mut evicted = Evicted {
             first: None,
@@ -145,11 +145,7 @@ impl<T: Clone> Tail<T> {
         clippy::missing_panics_doc,
         reason = "the tail contains every index that it computes"
     )]
-    pub fn between(
-        &self,
-        after: Version,
-        through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
+    pub fn between(&self, after: Version, through: Version) -> Result<Vec<Change>, HistoryError> {
         let Self { current, epoch, .. } = *self;
         if after > through || through > current {
             return Err(HistoryError::OutOfOrder {
@@ -187,25 +183,29 @@ impl<T: Clone> Tail<T> {
 #[cfg(test)]
 mod tests {
     use std::assert_matches;
+    use std::sync::Arc;
 
     use super::*;
 
-    fn tail(entries_max: usize, bytes_max: usize, count: u64) -> Tail<u64> {
+    fn tail(entries_max: usize, bytes_max: usize, count: u64) -> Tail {
         let mut tail = Tail::new(LogPosition::default(), entries_max, bytes_max);
         for number in 1..=count {
             let change = Change {
                 version: Version::new(number),
                 epoch: Epoch::new(7),
-                payload: number * 10,
+                payload: Arc::new(vec![u8::try_from(number * 10).unwrap()]) as _,
             };
             drop(tail.push(change, 100));
         }
         tail
     }
 
-    fn between(tail: &Tail<u64>, after: u64, through: u64) -> Result<Vec<u64>, HistoryError> {
+    fn between(tail: &Tail, after: u64, through: u64) -> Result<Vec<u8>, HistoryError> {
         let changes = tail.between(Version::new(after), Version::new(through))?;
-        Ok(changes.into_iter().map(|change| change.payload).collect())
+        Ok(changes
+            .into_iter()
+            .flat_map(|change| change.payload.to_vec())
+            .collect())
     }
 
     #[test]

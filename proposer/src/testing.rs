@@ -1,8 +1,7 @@
 //! Tests for implementations of [`Proposer`](crate::Proposer).
 //!
-//! [`conformance`] checks a log that starts empty, [`durability`] one that is reopened, and [`wrapper_conformance`] one that wraps
-//! another. [`replication`] checks a log with several replicas. They use a [`Recorder`], a replica that records every violation of the
-//! contract. The payloads are [`Blob`]s.
+//! [`conformance`] checks a log that starts empty, [`durability`] one that is reopened, and [`replication`] one with several replicas.
+//! They use a [`Recorder`], a replica that records every violation of the contract. The payloads are [`Blob`]s.
 //! [`Minimal`] is a log for tests of the code above a store. [`for_each_seed`] and [`Random`] help with simulations.
 //!
 //! ```
@@ -19,7 +18,6 @@ mod random;
 mod recorder;
 mod replication;
 mod seeds;
-mod wrapper;
 
 pub use blob::Blob;
 pub use conformance::{conformance, durability, duties};
@@ -28,4 +26,3 @@ pub use random::Random;
 pub use recorder::{End, Recorder};
 pub use replication::{Replicas, replication};
 pub use seeds::{for_each_seed, report_progress};
-pub use wrapper::wrapper_conformance;

@@ -14,29 +14,29 @@ use crate::calling_thread::{CallGuard, CallingThread};
 use crate::faulty::Plan;
 use crate::sync::lock;
 use crate::{
-    AbortReason, Applied, Change, FirstState, Incarnation, LogPosition, Outcome, Peer, Proposal,
-    ProposalId, Replica, RestoreError, Term,
+    AbortReason, Applied, Change, DecodeError, FirstState, Incarnation, LogPosition, Outcome,
+    Payload, Peer, Proposal, ProposalId, Replica, RestoreError, Term,
 };
 
-pub(super) struct Link<T> {
-    replica: Mutex<Option<Arc<dyn Replica<T>>>>,
+pub(super) struct Link {
+    replica: Mutex<Option<Arc<dyn Replica>>>,
     calls: Mutex<()>,
     /// The thread that holds `calls`, so that it does not deadlock with itself.
     caller: CallingThread,
-    state: Mutex<State<T>>,
+    state: Mutex<State>,
     /// Notified when the inner proposer ends proposals.
     idle: Condvar,
 }
 
-pub(super) struct State<T> {
+pub(super) struct State {
     pub(super) plan: Plan,
     pub(super) role: Role,
     /// Set when no more proposals are accepted, and the proposer stops after the current command.
     pub(super) is_stopping: bool,
     /// Delayed proposals, in order.
-    pub(super) held: VecDeque<Proposal<T>>,
+    pub(super) held: VecDeque<Proposal>,
     /// Dropped proposals with an unknown outcome, in order.
-    pub(super) unknown: VecDeque<Proposal<T>>,
+    pub(super) unknown: VecDeque<Proposal>,
     /// Proposals in flight in the inner proposer, in order: outer and inner ID.
     pub(super) sent: VecDeque<(ProposalId, ProposalId)>,
     /// Proposals of this attempt, or an earlier one, are rejected.
@@ -59,7 +59,7 @@ pub(super) enum Role {
     Ended(AbortReason),
 }
 
-impl<T> Link<T> {
+impl Link {
     pub(super) fn new(plan: Plan) -> Self {
         Self {
             replica: Mutex::new(None),
@@ -82,19 +82,19 @@ impl<T> Link<T> {
     }
 
     /// Sets or removes the replica to which calls are forwarded.
-    pub(super) fn connect(&self, replica: Option<Arc<dyn Replica<T>>>) {
+    pub(super) fn connect(&self, replica: Option<Arc<dyn Replica>>) {
         if let Some(replica) = &replica {
             self.state().accepted = replica.log_position();
         }
         *lock(&self.replica) = replica;
     }
 
-    pub(super) fn state(&self) -> MutexGuard<'_, State<T>> {
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
     }
 
     /// Waits until the inner proposer has no proposal in flight.
-    pub(super) fn wait_until_idle(&self) -> MutexGuard<'_, State<T>> {
+    pub(super) fn wait_until_idle(&self) -> MutexGuard<'_, State> {
         self.idle
             .wait_while(self.state(), |state| !state.sent.is_empty())
             .unwrap_or_else(PoisonError::into_inner)
@@ -120,7 +120,7 @@ impl<T> Link<T> {
         (self.caller.call(), calls)
     }
 
-    fn replica(&self) -> Arc<dyn Replica<T>> {
+    fn replica(&self) -> Arc<dyn Replica> {
         let replica = lock(&self.replica).clone();
         replica.expect(
             "a replica because the inner proposer was started with one, and has not been stopped",
@@ -128,7 +128,7 @@ impl<T> Link<T> {
     }
 }
 
-impl<T> State<T> {
+impl State {
     /// Whether a proposal continues the sequence of those forwarded so far.
     pub(super) fn is_continued_by(&self, id: ProposalId) -> bool {
         let tail = self
@@ -181,8 +181,8 @@ impl<T> State<T> {
     }
 }
 
-impl<T: Send + Sync> Replica<T> for Link<T> {
-    fn apply(&self, mut proposal: Proposal<T>) -> Applied {
+impl Replica for Link {
+    fn apply(&self, mut proposal: Proposal) -> Applied {
         let _call = self.call();
         {
             let mut state = self.state();
@@ -203,6 +203,23 @@ impl<T: Send + Sync> Replica<T> for Link<T> {
         let applied = self.replica().apply(proposal);
         self.idle.notify_all();
         applied
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        let replica = lock(&self.replica).clone();
+        match replica {
+            Some(replica) => replica.decode(bytes),
+            // The history can be read after a stop. Its reader decodes it then.
+            None => Ok(Arc::new(bytes.to_vec())),
+        }
+    }
+
+    fn formats(&self) -> Vec<u8> {
+        self.replica().formats()
+    }
+
+    fn check_formats(&self, formats: &[u8]) -> Result<(), DecodeError> {
+        self.replica().check_formats(formats)
     }
 
     fn begin_catch_up(&self) {
@@ -293,7 +310,7 @@ impl<T: Send + Sync> Replica<T> for Link<T> {
         Ok(position)
     }
 
-    fn new_epoch_after(&self, last: LogPosition) -> Option<Change<T>> {
+    fn new_epoch_after(&self, last: LogPosition) -> Option<Change> {
         self.replica().new_epoch_after(last)
     }
 
@@ -303,11 +320,11 @@ impl<T: Send + Sync> Replica<T> for Link<T> {
 }
 
 /// The commands of a [`Faulty`](crate::Faulty) that call the replica.
-impl<T> Link<T> {
+impl Link {
     /// Reports dropped proposals to the replica, once per attempt, in order.
     pub(super) fn drop_all(
         &self,
-        dropped: &VecDeque<Proposal<T>>,
+        dropped: &VecDeque<Proposal>,
         outcome: impl Fn(ProposalId) -> Outcome,
     ) {
         let _call = self.call();

@@ -15,8 +15,8 @@ pub use crate::internal::files::{
     backup_rotation::{BEGIN_BYTES, PositionOf, is_sealed},
     durable::{create_file, replace_file},
 };
-use crate::internal::{erased, saved_header};
-use crate::{Epoch, FirstState, RestoreError, Stamp, StartError, Version};
+use crate::internal::saved_header;
+use crate::{Epoch, FirstState, Replica, RestoreError, Stamp, StartError, Version};
 
 const STAMP: Stamp = Stamp::new(*b"STATEBAK", 1);
 const PURPOSE: &str = "backup";
@@ -298,7 +298,7 @@ fn damaged(offset: u64, what: &str) -> RestoreError {
 pub fn first_state(
     file: &Path,
     key: Option<&Key>,
-    replica: &erased::Replica,
+    replica: &dyn Replica,
 ) -> Result<FirstState, StartError> {
     let state = || {
         read(&mut io::BufReader::new(File::open(file)?), key, |saved| {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{DecodeError, Payload};
+use crate::Payload;
 
 /// A payload of arbitrary bytes. Clones share them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,11 +22,26 @@ impl Blob {
         };
         Self((0..len).map(byte).collect())
     }
+
+    /// Returns the encoded form of any payload.
+    #[must_use]
+    pub fn of(payload: &dyn Payload) -> Self {
+        match payload.downcast_ref::<Self>() {
+            Some(blob) => blob.clone(),
+            None => Self(payload.to_vec().into()),
+        }
+    }
 }
 
 impl From<&[u8]> for Blob {
     fn from(bytes: &[u8]) -> Self {
         Self(bytes.into())
+    }
+}
+
+impl From<Blob> for Arc<dyn Payload> {
+    fn from(blob: Blob) -> Self {
+        Arc::new(blob)
     }
 }
 
@@ -48,9 +63,5 @@ impl Payload for Blob {
 
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.0);
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        Ok(bytes.into())
     }
 }

@@ -14,12 +14,11 @@ const DEADLOCK_AFTER: Duration = Duration::from_secs(10);
 /// Number of proposals to submit at most. A proposer that injects faults may drop the first ones.
 const PROPOSALS_MAX: u64 = 4_000;
 
-pub(super) fn it_answers_inside_apply<P: Proposer<Blob>>(proposer: P) {
+pub(super) fn it_answers_inside_apply<P: Proposer>(proposer: P) {
     inside_apply(proposer, "a question", |proposer, version| {
-        let _ = (proposer.overdue_flush(), proposer.payload_bytes_max());
-        let _ = proposer.log_stats();
+        let _ = (proposer.health(), proposer.limits());
         let before = version.previous().unwrap_or_default();
-        match proposer.changes_between(before, version) {
+        match proposer.history(before, version, usize::MAX) {
             Ok(changes) if changes.len() == 1 => Ok(()),
             Err(HistoryError::Compacted { .. }) => Ok(()),
             other => Err(format!("the history lacks the transaction: {other:?}")),
@@ -27,7 +26,7 @@ pub(super) fn it_answers_inside_apply<P: Proposer<Blob>>(proposer: P) {
     });
 }
 
-pub(super) fn it_stops_inside_apply<P: Proposer<Blob>>(proposer: P) {
+pub(super) fn it_stops_inside_apply<P: Proposer>(proposer: P) {
     inside_apply(proposer, "stop", |proposer, _| {
         proposer.stop();
         Ok(())
@@ -35,11 +34,7 @@ pub(super) fn it_stops_inside_apply<P: Proposer<Blob>>(proposer: P) {
 }
 
 /// Runs `call` inside the first `apply` that is accepted. Another thread submits the proposals, so that this one survives a deadlock.
-fn inside_apply<P: Proposer<Blob>>(
-    proposer: P,
-    what: &str,
-    call: fn(&P, Version) -> Result<(), String>,
-) {
+fn inside_apply<P: Proposer>(proposer: P, what: &str, call: fn(&P, Version) -> Result<(), String>) {
     let (proposer, recorder) = (Arc::new(proposer), Arc::new(Recorder::new()));
     let ((begins, begun), (returns, returned)) = (channel(), channel());
     let called = Arc::clone(&proposer);

@@ -2,13 +2,14 @@
 
 use std::sync::{Arc, mpsc};
 use std::thread;
+use std::time::Duration;
 
 use crate::testing::callbacks::{it_answers_inside_apply, it_stops_inside_apply};
 use crate::testing::recorder::PATIENCE;
 use crate::testing::{Blob, End, Recorder};
 use crate::{
-    AbortReason, Confirmation, Epoch, HistoryError, Incarnation, LogPosition, Loopback, Proposal,
-    ProposalId, Proposer, Replica, StartError, Term, Version,
+    AbortReason, Caller, Confirmation, Epoch, HistoryError, Incarnation, LogPosition, Loopback,
+    Proposal, ProposalId, Proposer, Replica, StartError, Term, Turn, Version,
 };
 
 /// Number of proposals per check: enough for several groups, files and checkpoints in a log with small limits.
@@ -26,7 +27,7 @@ const DURABILITY: &str = "After a restart, restore what was applied, and lead a 
 type Check<P> = (&'static str, fn(P));
 
 #[rustfmt::skip]
-fn checks<P: Proposer<Blob>>() -> [Check<P>; 16] {
+fn checks<P: Proposer>() -> [Check<P>; 17] {
     [
         ("Reject proposals before the start", nothing_before_the_start),
         ("Start only once", a_second_start_is_rejected),
@@ -40,7 +41,8 @@ fn checks<P: Proposer<Blob>>() -> [Check<P>; 16] {
         ("Reject a range that is out of order", a_range_out_of_order),
         ("Keep the epoch of each transaction", the_log_carries_the_epoch),
         ("Answer questions inside a call of the replica", it_answers_inside_apply),
-        ("If you have a quorum, confirm the leadership", its_quorum_confirms_the_leader),
+        ("If you have a cluster, confirm the leadership", its_quorum_confirms_the_leader),
+        ("If you give a turn, do not depend on it", no_proposal_depends_on_its_turn),
         ("End everything in `stop`", stop_ends_everything),
         ("Allow `stop` inside a call of the replica", it_stops_inside_apply),
         ("After a failure, end the replica", a_failure_ends_the_replica),
@@ -51,7 +53,7 @@ fn checks<P: Proposer<Blob>>() -> [Check<P>; 16] {
 /// `store-core` explains each.
 #[must_use]
 pub fn duties() -> Vec<&'static str> {
-    let checked = checks::<Loopback<Blob>>().map(|(duty, _)| duty);
+    let checked = checks::<Loopback>().map(|(duty, _)| duty);
     [&checked[..], &[DURABILITY]].concat()
 }
 
@@ -60,7 +62,7 @@ pub fn duties() -> Vec<&'static str> {
 ///
 /// # Panics
 /// If the proposer violates its contract. The last line that the suite has printed names the [duty](duties).
-pub fn conformance<P: Proposer<Blob>>(make: impl Fn() -> P) {
+pub fn conformance<P: Proposer>(make: impl Fn() -> P) {
     for (duty, check) in checks::<P>() {
         eprintln!("conformance: {duty}");
         check(make());
@@ -73,7 +75,7 @@ pub fn conformance<P: Proposer<Blob>>(make: impl Fn() -> P) {
 ///
 /// # Panics
 /// If the proposer violates its contract. The message names the obligation.
-pub fn durability<P: Proposer<Blob>>(make: impl Fn() -> P) {
+pub fn durability<P: Proposer>(make: impl Fn() -> P) {
     eprintln!("durability: {DURABILITY}");
     let mut before: Option<Arc<Recorder>> = None;
     for round in 0..6 {
@@ -104,22 +106,22 @@ pub fn durability<P: Proposer<Blob>>(make: impl Fn() -> P) {
     }
 }
 
-fn start<P: Proposer<Blob>>(proposer: P) -> (P, Arc<Recorder>) {
+fn start<P: Proposer>(proposer: P) -> (P, Arc<Recorder>) {
     let recorder = Arc::new(Recorder::new());
     proposer
-        .start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
+        .start(Arc::clone(&recorder) as Arc<dyn Replica>)
         .expect("a start because the log is intact");
     (proposer, recorder)
 }
 
-fn submit(proposer: &impl Proposer<Blob>, recorder: &Recorder, seed: u64) -> Vec<ProposalId> {
+fn submit(proposer: &impl Proposer, recorder: &Recorder, seed: u64) -> Vec<ProposalId> {
     (seed..seed + COUNT)
         .filter_map(|seed| recorder.submit(proposer, Blob::new(seed, 40)).ok())
         .collect()
 }
 
 /// Submits proposals of which one leaps, as a restore of another history does. It is empty, like a restore that changes no object.
-fn submit_with_leap(proposer: &impl Proposer<Blob>, recorder: &Recorder) {
+fn submit_with_leap(proposer: &impl Proposer, recorder: &Recorder) {
     // Each proposal may be the leap, because a proposer that injects faults may drop the first one.
     for seed in 0..COUNT {
         let place = |tip: LogPosition| match tip.version.leap_above(Version::ZERO) {
@@ -127,11 +129,11 @@ fn submit_with_leap(proposer: &impl Proposer<Blob>, recorder: &Recorder) {
             _ => (tip.version.next(), tip.epoch),
         };
         let payload = Blob::new(seed, if seed == 0 { 0 } else { 40 });
-        let _ = recorder.submit_after(proposer, payload, place);
+        let _ = recorder.submit_after(proposer, payload, Caller::Other, place);
     }
 }
 
-fn nothing_before_the_start<P: Proposer<Blob>>(proposer: P) {
+fn nothing_before_the_start<P: Proposer>(proposer: P) {
     let id = ProposalId {
         term: Term::new(1),
         incarnation: Incarnation::ZERO,
@@ -140,10 +142,10 @@ fn nothing_before_the_start<P: Proposer<Blob>>(proposer: P) {
     let proposal = Proposal {
         id,
         epoch: Epoch::new(1),
-        payload: Blob::new(1, 10),
+        payload: Blob::new(1, 10).into(),
     };
     let refused = proposer
-        .propose(proposal.clone())
+        .propose(proposal.clone(), Caller::Other)
         .expect_err("rejected: nothing is accepted before the start");
     assert_eq!(refused.proposal, proposal, "rejected: returned unchanged");
     let (proposer, recorder) = start(proposer);
@@ -152,10 +154,10 @@ fn nothing_before_the_start<P: Proposer<Blob>>(proposer: P) {
     recorder.assert_kept();
 }
 
-fn a_second_start_is_rejected<P: Proposer<Blob>>(proposer: P) {
+fn a_second_start_is_rejected<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     let other = Arc::new(Recorder::new());
-    let error = proposer.start(Arc::clone(&other) as Arc<dyn Replica<Blob>>);
+    let error = proposer.start(Arc::clone(&other) as Arc<dyn Replica>);
     assert!(matches!(error, Err(StartError::Started)), "{error:?}");
     assert_eq!(other.leading(), None);
     submit(&proposer, &recorder, 0);
@@ -164,7 +166,7 @@ fn a_second_start_is_rejected<P: Proposer<Blob>>(proposer: P) {
     recorder.assert_kept();
 }
 
-fn it_leads_from_the_start<P: Proposer<Blob>>(proposer: P) {
+fn it_leads_from_the_start<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     assert!(
         recorder.leading() > Some(Term::ZERO),
@@ -174,7 +176,7 @@ fn it_leads_from_the_start<P: Proposer<Blob>>(proposer: P) {
     recorder.assert_kept();
 }
 
-fn every_proposal_ends_once<P: Proposer<Blob>>(proposer: P) {
+fn every_proposal_ends_once<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     let taken = submit(&proposer, &recorder, 0);
     proposer.stop();
@@ -199,7 +201,7 @@ fn every_proposal_ends_once<P: Proposer<Blob>>(proposer: P) {
     assert_eq!(applied, kept, "exactly the applied proposals are kept");
 }
 
-fn calls_do_not_overlap<P: Proposer<Blob>>(proposer: P) {
+fn calls_do_not_overlap<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     thread::scope(|scope| {
         for seed in 0..4 {
@@ -216,7 +218,7 @@ fn calls_do_not_overlap<P: Proposer<Blob>>(proposer: P) {
     recorder.assert_kept();
 }
 
-fn unrelated_proposals_are_not_applied<P: Proposer<Blob>>(proposer: P) {
+fn unrelated_proposals_are_not_applied<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     submit(&proposer, &recorder, 0);
     let term = recorder.leading().expect("a term because it leads");
@@ -228,7 +230,7 @@ fn unrelated_proposals_are_not_applied<P: Proposer<Blob>>(proposer: P) {
             version,
         },
         epoch: Epoch::new(1),
-        payload: Blob::from(&b"a stranger"[..]),
+        payload: Blob::from(&b"a stranger"[..]).into(),
     };
     // The proposer may accept or reject these. No replica may apply them, and later proposals must still work.
     for proposal in [
@@ -238,7 +240,7 @@ fn unrelated_proposals_are_not_applied<P: Proposer<Blob>>(proposer: P) {
         stranger(Term::ZERO, Version::new(1)),
     ] {
         let handed_over = proposal.clone();
-        if let Err(refused) = proposer.propose(proposal) {
+        if let Err(refused) = proposer.propose(proposal, Caller::Other) {
             assert_eq!(
                 refused.proposal, handed_over,
                 "rejected: returned unchanged"
@@ -256,7 +258,7 @@ fn unrelated_proposals_are_not_applied<P: Proposer<Blob>>(proposer: P) {
     recorder.assert_kept();
 }
 
-fn versions_may_leap<P: Proposer<Blob>>(proposer: P) {
+fn versions_may_leap<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     submit(&proposer, &recorder, 0);
     submit_with_leap(&proposer, &recorder);
@@ -270,7 +272,7 @@ fn versions_may_leap<P: Proposer<Blob>>(proposer: P) {
     // A store asks from the beginning when a watch needs old objects.
     let newest = version.previous().unwrap_or_default();
     for after in [Version::ZERO, newest] {
-        match proposer.changes_between(after, version) {
+        match proposer.history(after, version, usize::MAX) {
             Err(HistoryError::Compacted { .. }) => {}
             found => {
                 let changes = found.expect("leap: the history is there, or compacted");
@@ -281,9 +283,9 @@ fn versions_may_leap<P: Proposer<Blob>>(proposer: P) {
     }
 }
 
-fn it_takes_a_payload_of_its_limit<P: Proposer<Blob>>(proposer: P) {
+fn it_takes_a_payload_of_its_limit<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
-    let limit = proposer.payload_bytes_max();
+    let limit = proposer.limits().payload_bytes_max;
     let size = limit.map_or(PAYLOAD_BYTES_MAX, |limit| limit.min(PAYLOAD_BYTES_MAX));
     let _ = recorder.submit(&proposer, vec![7; size].as_slice().into());
     proposer.stop();
@@ -309,9 +311,9 @@ fn it_takes_a_payload_of_its_limit<P: Proposer<Blob>>(proposer: P) {
     }
 }
 
-fn its_quorum_confirms_the_leader<P: Proposer<Blob>>(proposer: P) {
+fn its_quorum_confirms_the_leader<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
-    if let Some(quorum) = proposer.quorum() {
+    if let Some(quorum) = proposer.cluster() {
         let term = recorder.leading().expect("a term because it leads");
         let (sender, answer) = mpsc::channel();
         quorum.confirm(
@@ -329,7 +331,37 @@ fn its_quorum_confirms_the_leader<P: Proposer<Blob>>(proposer: P) {
     recorder.assert_kept();
 }
 
-fn the_history_is_what_was_applied<P: Proposer<Blob>>(proposer: P) {
+fn no_proposal_depends_on_its_turn<P: Proposer>(proposer: P) {
+    let (proposer, recorder) = start(proposer);
+    let mut late = Vec::new();
+    for seed in 0..COUNT / 4 {
+        let Ok((id, Some(turn))) = recorder.submit_for_turn(&proposer, Blob::new(seed, 40)) else {
+            // An idle log may give no turn at first, so let it end what it has.
+            thread::sleep(Duration::from_millis(1));
+            continue;
+        };
+        match seed % 3 {
+            0 => turn.run(),
+            1 => drop(turn),
+            _ => {
+                // The next proposal must not wait for this turn, and must not overtake its proposal.
+                late.push(turn);
+                if let Ok(next) = recorder.submit(&proposer, Blob::new(seed, 20)) {
+                    recorder.wait(next);
+                }
+            }
+        }
+        recorder.wait(id);
+    }
+    let last = recorder.submit_for_turn(&proposer, Blob::new(0, 40));
+    late.extend(last.ok().and_then(|(_, turn)| turn));
+    proposer.stop();
+    assert_eq!(recorder.in_flight(), 0, "turn: `stop` ends its proposal");
+    late.into_iter().for_each(Turn::run);
+    recorder.assert_kept();
+}
+
+fn the_history_is_what_was_applied<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     for round in 0..4 {
         submit(&proposer, &recorder, round * COUNT);
@@ -340,7 +372,7 @@ fn the_history_is_what_was_applied<P: Proposer<Blob>>(proposer: P) {
 }
 
 /// Reads the history as far back as it reaches, in several ranges. Retries if the log is compacted meanwhile.
-fn check_history(proposer: &impl Proposer<Blob>, recorder: &Recorder) {
+fn check_history(proposer: &impl Proposer, recorder: &Recorder) {
     let mut oldest = Version::ZERO;
     loop {
         let (current, payloads) = (recorder.log_position().version, recorder.payloads());
@@ -360,13 +392,13 @@ fn check_history(proposer: &impl Proposer<Blob>, recorder: &Recorder) {
 fn check_history_after(
     oldest: Version,
     current: Version,
-    proposer: &impl Proposer<Blob>,
+    proposer: &impl Proposer,
     payloads: &[Blob],
 ) -> Result<(), Version> {
     let (first, last) = (oldest.get(), current.get());
     let middle = u64::midpoint(first, last);
     for (after, through) in [(first, last), (first, middle), (middle, last), (last, last)] {
-        let found = proposer.changes_between(Version::new(after), Version::new(through));
+        let found = proposer.history(Version::new(after), Version::new(through), usize::MAX);
         let changes = match found {
             Err(HistoryError::Compacted { asked, oldest, .. }) => {
                 assert_eq!(asked.get(), after, "history: the requested version");
@@ -380,12 +412,16 @@ fn check_history_after(
         for change in changes {
             let index = usize::try_from(change.version.get() - 1)
                 .expect("an index because all payloads are in memory");
-            assert_eq!(change.payload, payloads[index], "history: what was applied");
+            assert_eq!(
+                Blob::of(&*change.payload),
+                payloads[index],
+                "history: what was applied"
+            );
         }
     }
     let mut reached = oldest;
     while reached < current {
-        let first = match proposer.first_changes_between(reached, current, 1) {
+        let first = match proposer.history(reached, current, 1) {
             Err(HistoryError::Compacted { oldest, .. }) => return Err(oldest),
             first => first.expect("a history because it reaches that far"),
         };
@@ -400,12 +436,12 @@ fn check_history_after(
     Ok(())
 }
 
-fn a_range_out_of_order<P: Proposer<Blob>>(proposer: P) {
+fn a_range_out_of_order<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     submit(&proposer, &recorder, 0);
     let beyond = Version::new(COUNT * 10);
     for (after, through) in [(Version::new(1), Version::ZERO), (Version::ZERO, beyond)] {
-        let error = proposer.changes_between(after, through);
+        let error = proposer.history(after, through, usize::MAX);
         assert!(
             matches!(error, Err(HistoryError::OutOfOrder { .. })),
             "{error:?}"
@@ -415,7 +451,7 @@ fn a_range_out_of_order<P: Proposer<Blob>>(proposer: P) {
     recorder.assert_kept();
 }
 
-fn the_log_carries_the_epoch<P: Proposer<Blob>>(proposer: P) {
+fn the_log_carries_the_epoch<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     submit(&proposer, &recorder, 0);
     // Retry, because a proposer that injects faults may drop the proposal.
@@ -434,12 +470,12 @@ fn the_log_carries_the_epoch<P: Proposer<Blob>>(proposer: P) {
         .version
         .previous()
         .expect("a version because some were committed");
-    let newest = proposer.changes_between(after, position.version);
+    let newest = proposer.history(after, position.version, usize::MAX);
     assert_eq!(newest.expect("the newest change")[0].epoch, Epoch::new(9));
     recorder.assert_kept();
 }
 
-fn stop_ends_everything<P: Proposer<Blob>>(proposer: P) {
+fn stop_ends_everything<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     submit(&proposer, &recorder, 0);
     proposer.stop();
@@ -473,7 +509,7 @@ fn stop_ends_everything<P: Proposer<Blob>>(proposer: P) {
     recorder.assert_kept();
 }
 
-fn a_failure_ends_the_replica<P: Proposer<Blob>>(proposer: P) {
+fn a_failure_ends_the_replica<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
     submit(&proposer, &recorder, 0);
     let term = recorder.leading().expect("a term because it leads");
@@ -492,9 +528,12 @@ fn a_failure_ends_the_replica<P: Proposer<Blob>>(proposer: P) {
             version,
         },
         epoch: Epoch::new(1),
-        payload: Blob::new(1, 10),
+        payload: Blob::new(1, 10).into(),
     };
-    let refused = proposer.propose(proposal).map_err(|refused| refused.reason);
+    let refused = proposer
+        .propose(proposal, Caller::Other)
+        .map(drop)
+        .map_err(|refused| refused.reason);
     assert_eq!(refused, Err(reason), "end: later proposals are rejected");
     proposer.stop();
     recorder.assert_kept();

@@ -5,23 +5,23 @@ use std::sync::{Arc, Mutex};
 
 use crate::sync::lock;
 use crate::{
-    AbortReason, Change, Follower, HistoryError, Loopback, LoopbackOptions, Payload, Proposal,
-    Proposer, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, Follower, HistoryError, Key, Limits, LogHealth,
+    Loopback, LoopbackOptions, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
 };
 
-/// A log in memory that has only the required methods of [`Proposer`]. Code that works on it works on the proposers of others.
+/// A log in memory that offers as little as [`Proposer`] allows. Code that works on it works on the proposers of others.
 ///
 /// It leads from the start, in [`Minimal::TERM`]. It refuses large payloads, but tells its limit only in that refusal. To let it lose and
 /// regain its leadership, wrap it in a [`Faulty`](crate::Faulty).
-pub struct Minimal<T> {
-    log: Loopback<T>,
+pub struct Minimal {
+    log: Loopback,
     bytes_max: usize,
-    follower: Option<Arc<Follower<T>>>,
+    follower: Option<Arc<Follower>>,
     /// Saves the state for the follower.
-    replica: Mutex<Option<Arc<dyn Replica<T>>>>,
+    replica: Mutex<Option<Arc<dyn Replica>>>,
 }
 
-impl<T: Payload> Minimal<T> {
+impl Minimal {
     /// The term that it leads. It is not 1, to find code that assumes that.
     pub const TERM: Term = Term::new(40);
 
@@ -42,12 +42,12 @@ impl<T: Payload> Minimal<T> {
 
     /// Passes each commit to a follower before the transaction returns. The transaction panics if the follower cannot follow.
     #[must_use]
-    pub fn feeding(mut self, follower: &Arc<Follower<T>>) -> Self {
+    pub fn feeding(mut self, follower: &Arc<Follower>) -> Self {
         self.follower = Some(Arc::clone(follower));
         self
     }
 
-    fn feed(&self, follower: &Follower<T>, change: &Change<Vec<u8>>) {
+    fn feed(&self, follower: &Follower, change: &Change<Vec<u8>>) {
         let replica = lock(&self.replica).clone();
         let result = match (follower.apply(change), replica) {
             (Err(error), Some(replica)) if error.needs_checkpoint() => {
@@ -61,38 +61,56 @@ impl<T: Payload> Minimal<T> {
     }
 }
 
-impl<T: Payload> Proposer<T> for Minimal<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+impl Proposer for Minimal {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.log.start(Arc::clone(&replica))?;
         *lock(&self.replica) = Some(replica);
         Ok(())
     }
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
         let (size, max) = (proposal.payload.encoded_len(), self.bytes_max);
         if size > max {
             let reason = AbortReason::TooLarge { size, max };
             return Err(Rejected { proposal, reason });
         }
         let Some(follower) = &self.follower else {
-            return self.log.propose(proposal);
+            return self.log.propose(proposal, caller);
         };
-        let change = Change {
-            version: proposal.id.version,
-            epoch: proposal.epoch,
-            payload: proposal.payload.clone(),
-        };
-        self.log.propose(proposal)?;
+        let change = Change::of(&proposal);
+        let accepted = self.log.propose(proposal, caller)?;
         self.feed(follower, &change.encoded());
-        Ok(())
+        Ok(accepted)
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.log.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.log.history(after, through, bytes_max)
+    }
+
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: None,
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: None,
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        LogHealth::default()
+    }
+
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
     }
 
     fn stop(&self) {
@@ -102,7 +120,7 @@ impl<T: Payload> Proposer<T> for Minimal<T> {
     }
 }
 
-impl<T> fmt::Debug for Minimal<T> {
+impl fmt::Debug for Minimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Minimal")
             .field("bytes_max", &self.bytes_max)

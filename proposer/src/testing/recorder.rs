@@ -8,15 +8,15 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, Read, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use crate::sync::lock;
 use crate::testing::Blob;
 use crate::{
-    AbortReason, Applied, Epoch, Incarnation, LogPosition, Outcome, Peer, Proposal, ProposalId,
-    Proposer, Replica, RestoreError, Term, Version,
+    AbortReason, Accepted, Applied, Caller, DecodeError, Epoch, Incarnation, LogPosition, Outcome,
+    Payload, Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, Term, Turn, Version,
 };
 
 /// Timeout for every wait. Long enough for a busy machine.
@@ -41,7 +41,7 @@ struct State {
     incarnation: Incarnation,
     committed: LogPosition,
     payloads: Vec<Blob>,
-    in_flight: VecDeque<Proposal<Blob>>,
+    in_flight: VecDeque<Proposal>,
     ends: Vec<(ProposalId, End)>,
     proposing: Option<(ThreadId, ProposalId)>,
     /// Whether this replica rejects all further commits.
@@ -94,7 +94,7 @@ impl Recorder {
     /// If this replica does not lead, or the proposer rejects the proposal.
     pub fn submit(
         &self,
-        proposer: &impl Proposer<Blob>,
+        proposer: &impl Proposer,
         payload: Blob,
     ) -> Result<ProposalId, AbortReason> {
         self.submit_in(proposer, None, payload)
@@ -106,22 +106,52 @@ impl Recorder {
     /// If this replica does not lead, or the proposer rejects the proposal.
     pub fn submit_in(
         &self,
-        proposer: &impl Proposer<Blob>,
+        proposer: &impl Proposer,
         epoch: Option<Epoch>,
         payload: Blob,
     ) -> Result<ProposalId, AbortReason> {
-        self.submit_after(proposer, payload, |tip| {
-            (tip.version.next(), epoch.unwrap_or(tip.epoch))
-        })
+        let place = |tip: LogPosition| (tip.version.next(), epoch.unwrap_or(tip.epoch));
+        let (id, _) = self.submit_after(proposer, payload, Caller::Other, place)?;
+        Ok(id)
+    }
+
+    /// Submits the next proposal as a [blocking caller](Caller::Blocking), and runs its turn if it gets one.
+    ///
+    /// # Errors
+    /// If this replica does not lead, or the proposer rejects the proposal.
+    pub fn submit_blocking(
+        &self,
+        proposer: &impl Proposer,
+        payload: Blob,
+    ) -> Result<ProposalId, AbortReason> {
+        let (id, turn) = self.submit_for_turn(proposer, payload)?;
+        if let Some(turn) = turn {
+            turn.run();
+        }
+        Ok(id)
+    }
+
+    /// Like [`Recorder::submit_blocking`], but returns the turn instead of running it.
+    ///
+    /// # Errors
+    /// If this replica does not lead, or the proposer rejects the proposal.
+    pub fn submit_for_turn(
+        &self,
+        proposer: &impl Proposer,
+        payload: Blob,
+    ) -> Result<(ProposalId, Option<Turn>), AbortReason> {
+        let place = |tip: LogPosition| (tip.version.next(), tip.epoch);
+        self.submit_after(proposer, payload, Caller::Blocking, place)
     }
 
     /// Submits the next proposal. `place` gets the position on which it is built, and returns its version and its epoch.
     pub(super) fn submit_after(
         &self,
-        proposer: &impl Proposer<Blob>,
+        proposer: &impl Proposer,
         payload: Blob,
+        caller: Caller,
         place: impl FnOnce(LogPosition) -> (Version, Epoch),
-    ) -> Result<ProposalId, AbortReason> {
+    ) -> Result<(ProposalId, Option<Turn>), AbortReason> {
         let _writer_lock = lock(&self.writer_lock);
         let proposal = {
             let mut state = lock(&self.state);
@@ -138,17 +168,24 @@ impl Recorder {
                 incarnation: state.next_incarnation(term, tip),
                 version,
             };
+            let payload = payload.into();
             let proposal = Proposal { id, epoch, payload };
             state.in_flight.push_back(proposal.clone());
             state.proposing = Some((thread::current().id(), id));
             proposal
         };
         let id = proposal.id;
-        let result = proposer.propose(proposal.clone());
+        let result = proposer.propose(proposal.clone(), caller);
         let mut state = lock(&self.state);
         state.proposing = None;
-        let Err(refused) = result else {
-            return Ok(id);
+        let refused = match result {
+            Ok(Accepted { turn, .. }) => {
+                if turn.is_some() && caller != Caller::Blocking {
+                    state.violate(format!("turn: {id} got one, but its caller does not block"));
+                }
+                return Ok((id, turn));
+            }
+            Err(refused) => refused,
         };
         if refused.proposal != proposal {
             state.violate(format!("rejected: {id} was not returned unchanged"));
@@ -279,8 +316,8 @@ impl Recorder {
     }
 }
 
-impl Replica<Blob> for Recorder {
-    fn apply(&self, proposal: Proposal<Blob>) -> Applied {
+impl Replica for Recorder {
+    fn apply(&self, proposal: Proposal) -> Applied {
         let id = proposal.id;
         let mut entered = self.enter("apply", Some(id));
         let state = entered.state();
@@ -310,12 +347,16 @@ impl Replica<Blob> for Recorder {
             return Applied::Skipped;
         }
         state.committed = LogPosition::of(&proposal);
-        state.payloads.push(proposal.payload);
+        state.payloads.push(Blob::of(&*proposal.payload));
         if let Some(Callback(callback)) = state.inside_next_apply.take() {
             entered.state = None;
             callback(id.version);
         }
         Applied::Accepted
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        Ok(Blob::from(bytes).into())
     }
 
     fn settle(&self, outcome: Outcome) {

@@ -19,8 +19,8 @@ const ROUNDS: u64 = 30;
 
 /// Three replicas of one new log, for [`replication`].
 pub trait Replicas {
-    /// The log of one replica. It has a [`Quorum`] and a [`Cluster`].
-    type Log: Proposer<Blob>;
+    /// The log of one replica. It has a [`Cluster`].
+    type Log: Proposer;
 
     /// Returns the log of replica 0, 1 or 2, which is not started. The suite calls this once for each, in order, and starts it at once.
     fn open(&self, replica: usize) -> Self::Log;
@@ -82,7 +82,7 @@ impl<R: Replicas> Trio<R> {
     fn start(replicas: R) -> Self {
         let all = std::array::from_fn(|at| {
             let (log, recorder) = (replicas.open(at), Arc::new(Recorder::new()));
-            let started = log.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>);
+            let started = log.start(Arc::clone(&recorder) as Arc<dyn Replica>);
             started.expect("a start because the log is new");
             (log, recorder)
         });
@@ -102,12 +102,8 @@ impl<R: Replicas> Trio<R> {
         question: impl FnOnce(&dyn Quorum, Confirmation),
     ) -> Result<(), AbortReason> {
         let (sender, answer) = mpsc::channel();
-        let quorum = self.all[at]
-            .0
-            .quorum()
-            .expect("a replicated log has a quorum");
         question(
-            quorum,
+            self.cluster(at),
             Confirmation::new(move |answer| drop(sender.send(answer))),
         );
         answer

@@ -30,8 +30,8 @@ type Step = Box<dyn FnOnce() + Send>;
 /// The log wakes no thread for such a proposal. Dropping the turn without running it hands the proposal to the log's thread.
 ///
 /// # Correctness
-/// The caller may take any time before it runs or drops its turn. Later proposals and `stop` must not wait for that: the log's thread
-/// then commits the proposal first, and the turn finds nothing to do.
+/// The caller runs or drops its turn soon, but the log must not depend on that. Later proposals and `stop` end without it: the log's
+/// thread then commits the proposal first, and the turn finds nothing to do.
 #[must_use = "dropping a turn leaves the proposal to the log's thread"]
 pub struct Turn(Option<Steps>);
 

@@ -2,7 +2,6 @@
 
 pub mod ahead;
 pub mod backup;
-mod budget;
 #[cfg(unix)]
 pub mod files;
 pub mod limits;
@@ -10,11 +9,9 @@ pub mod pem;
 pub mod saved_header;
 pub mod threads;
 
-pub use budget::DiskBudget;
 #[cfg(all(unix, feature = "testing"))]
 pub use files::simulated as power_loss;
 
 pub use crate::advice::SALVAGE_ADVICE;
-pub use crate::calling_thread::{CallGuard, CallingThread};
 pub use crate::encryption::cipher;
 pub use crate::sync::lock;

@@ -1,10 +1,13 @@
 //! [Writing a proposer]: crate#in-the-repository
 //! [`proposer-journal`]: crate#in-the-repository
+//! [`Accepted`]: Accepted
 //! [`Cluster`]: Cluster
 //! [`Epoch`]: Epoch
 //! [`Faulty`]: Faulty
 //! [`Follower`]: Follower
 //! [`Incarnation`]: Incarnation
+//! [`Limits`]: Limits
+//! [`LogHealth`]: LogHealth
 //! [`Loopback`]: Loopback
 //! [`Outcome`]: Outcome
 //! [`Payload`]: Payload
@@ -15,6 +18,7 @@
 //! [`Replica`]: Replica
 //! [`Term`]: Term
 //! [`Version`]: Version
+//! [`kit`]: kit
 //!
 #![doc = include_str!("../README.md")]
 //!
@@ -57,7 +61,7 @@ mod start_error;
 
 mod tail;
 
-mod calling_thread;
+pub mod kit;
 
 mod loopback;
 

@@ -8,12 +8,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use crate::calling_thread::CallingThread;
+use crate::kit::{Admission, CallingThread};
 use crate::sync::lock;
 use crate::tail::Tail;
 use crate::{
-    AbortReason, Accepted, Applied, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth,
-    LogPosition, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth,
+    LogPosition, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
 };
 
 /// Number of committed transactions to keep: as many as SwarmKit logs between two checkpoints.
@@ -162,20 +162,17 @@ impl Proposer for Loopback {
             Role::Leading { term, .. } if *term != proposal.id.term => {
                 return refused(proposal, AbortReason::NotLeader { leader: None });
             }
-            Role::Leading { accepted, .. } if !accepted.is_continued_by(proposal.id) => {
-                return refused(proposal, AbortReason::Superseded);
-            }
             Role::Leading {
                 replica, accepted, ..
             } => (replica, accepted),
         };
-        let size = proposal.payload.encoded_len();
-        if let Some(max) = self.payload_bytes_max
-            && size > max
-            && !proposal.is_restore_over(accepted.epoch)
-            && size.saturating_sub(proposal.payload.exempt_len()) > max
-        {
-            return refused(proposal, AbortReason::TooLarge { size, max });
+        let admission = Admission {
+            // Nothing is stored, so no format limits a restore.
+            format_bytes_max: usize::MAX,
+            ..Admission::new(self.payload_bytes_max.unwrap_or(usize::MAX))
+        };
+        if let Err(reason) = admission.check(&proposal, *accepted, 0) {
+            return refused(proposal, reason);
         }
         *accepted = LogPosition::of(&proposal);
         let id = proposal.id;
@@ -183,16 +180,27 @@ impl Proposer for Loopback {
         let call = self.caller.call();
         let applied = catch_unwind(AssertUnwindSafe(|| replica.apply(proposal)));
         drop(call);
-        if let Ok(Applied::Accepted) = applied {
-            if self.is_stopped.load(Ordering::Relaxed) {
-                Self::end(role, AbortReason::Stopped);
+        let (failure, panic) = match applied.map(|applied| applied.require_accepted(id)) {
+            Ok(Ok(())) => {
+                if self.is_stopped.load(Ordering::Relaxed) {
+                    Self::end(role, AbortReason::Stopped);
+                }
+                return Ok(Accepted::default());
             }
-            return Ok(Accepted::default());
-        }
-        let (replica, reason) = (Arc::clone(replica), failure(id, applied.as_ref().ok()));
+            Ok(Err(failure)) => (failure, None),
+            // The replica may or may not have applied it, so the log cannot continue.
+            Err(panic) => (
+                format!("the replica panicked on transaction {id}"),
+                Some(panic),
+            ),
+        };
+        let (replica, reason) = (Arc::clone(replica), AbortReason::Failed(failure));
         Self::end(role, reason.clone());
         replica.end(reason);
-        applied.map_or_else(|panic| resume_unwind(panic), |_| Ok(Accepted::default()))
+        if let Some(panic) = panic {
+            resume_unwind(panic);
+        }
+        Ok(Accepted::default())
     }
 
     fn history(
@@ -235,16 +243,6 @@ impl Proposer for Loopback {
             Self::end(role, AbortReason::Stopped);
         }
     }
-}
-
-/// Says why the log ends after a transaction that the replica has not accepted. `None` stands for a panic.
-fn failure(id: ProposalId, applied: Option<&Applied>) -> AbortReason {
-    AbortReason::Failed(match applied {
-        Some(Applied::Diverged(what)) => format!("the replica refused transaction {id}: {what}"),
-        Some(_) => format!("the replica skipped transaction {id}"),
-        // The replica may or may not have applied it, so the log cannot continue.
-        None => format!("the replica panicked on transaction {id}"),
-    })
 }
 
 impl fmt::Debug for Loopback {

@@ -231,6 +231,20 @@ pub enum Applied {
     Diverged(String),
 }
 
+impl Applied {
+    /// Checks the answer of a replica to the proposal `id`, in a log that commits only proposals that continue the sequence.
+    ///
+    /// # Errors
+    /// If the replica has not accepted the proposal. The log fails with this text.
+    pub fn require_accepted(self, id: ProposalId) -> Result<(), String> {
+        match self {
+            Self::Accepted => Ok(()),
+            Self::Skipped => Err(format!("the replica skipped transaction {id}")),
+            Self::Diverged(what) => Err(format!("the replica refused transaction {id}: {what}")),
+        }
+    }
+}
+
 /// The position of a state in its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogPosition {

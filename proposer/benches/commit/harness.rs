@@ -9,8 +9,8 @@ use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, BenchmarkId, Throughput};
 use proposer::testing::Blob;
 use proposer::{
-    AbortReason, Applied, Epoch, Incarnation, LogPosition, Outcome, Peer, Proposal, ProposalId,
-    Proposer, Replica, RestoreError, StartError, Term, Version,
+    AbortReason, Applied, Caller, DecodeError, Epoch, Incarnation, LogPosition, Outcome, Payload,
+    Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, StartError, Term, Version,
 };
 
 /// Payload size in bytes: about that of an encoded task.
@@ -20,17 +20,17 @@ const PAYLOAD_BYTES: usize = 500;
 pub(crate) struct Harness<P> {
     proposer: P,
     replica: Arc<EmptyReplica>,
-    payload: Blob,
+    payload: Arc<dyn Payload>,
 }
 
-impl<P: Proposer<Blob>> Harness<P> {
+impl<P: Proposer> Harness<P> {
     pub(crate) fn start(proposer: P) -> Result<Self, StartError> {
         let replica = Arc::new(EmptyReplica::default());
-        proposer.start(Arc::clone(&replica) as Arc<dyn Replica<Blob>>)?;
+        proposer.start(Arc::clone(&replica) as Arc<dyn Replica>)?;
         Ok(Self {
             proposer,
             replica,
-            payload: Blob::new(1, PAYLOAD_BYTES),
+            payload: Blob::new(1, PAYLOAD_BYTES).into(),
         })
     }
 
@@ -46,7 +46,7 @@ impl<P: Proposer<Blob>> Harness<P> {
         group.throughput(Throughput::Elements(1));
         group.bench_function("read", |bencher| {
             bencher.iter(|| {
-                let changes = self.proposer.changes_between(after, through);
+                let changes = self.proposer.history(after, through, usize::MAX);
                 changes.expect("the log has its newest transaction")
             });
         });
@@ -68,9 +68,11 @@ impl<P: Proposer<Blob>> Harness<P> {
                     version,
                 },
                 epoch: position.epoch,
-                payload: self.payload.clone(),
+                payload: Arc::clone(&self.payload),
             };
-            self.proposer.propose(proposal).expect("the log accepts it");
+            self.proposer
+                .propose(proposal, Caller::Other)
+                .expect("the log accepts it");
         }
         drop(self.replica.wait_until(|state| {
             state.awaited = (state.position.version < version).then_some(version);
@@ -120,14 +122,18 @@ impl EmptyReplica {
     }
 }
 
-impl Replica<Blob> for EmptyReplica {
-    fn apply(&self, proposal: Proposal<Blob>) -> Applied {
+impl Replica for EmptyReplica {
+    fn apply(&self, proposal: Proposal) -> Applied {
         let mut state = self.state();
         state.position = LogPosition::of(&proposal);
         if state.awaited == Some(proposal.id.version) {
             self.changed.notify_all();
         }
         Applied::Accepted
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        Ok(Blob::from(bytes).into())
     }
 
     fn settle(&self, outcome: Outcome) {

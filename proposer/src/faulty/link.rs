@@ -10,8 +10,8 @@ use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
-use crate::calling_thread::{CallGuard, CallingThread};
 use crate::faulty::Plan;
+use crate::kit::{CallGuard, CallingThread};
 use crate::sync::lock;
 use crate::{
     AbortReason, Applied, Change, DecodeError, FirstState, Incarnation, LogPosition, Outcome,

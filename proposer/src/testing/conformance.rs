@@ -333,9 +333,10 @@ fn its_quorum_confirms_the_leader<P: Proposer>(proposer: P) {
 
 fn no_proposal_depends_on_its_turn<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
+    let submit_for_turn = |payload| recorder.submit_as(&proposer, Caller::Blocking, None, payload);
     let mut late = Vec::new();
     for seed in 0..COUNT / 4 {
-        let Ok((id, Some(turn))) = recorder.submit_for_turn(&proposer, Blob::new(seed, 40)) else {
+        let Ok((id, Some(turn))) = submit_for_turn(Blob::new(seed, 40)) else {
             // An idle log may give no turn at first, so let it end what it has.
             thread::sleep(Duration::from_millis(1));
             continue;
@@ -353,7 +354,7 @@ fn no_proposal_depends_on_its_turn<P: Proposer>(proposer: P) {
         }
         recorder.wait(id);
     }
-    let last = recorder.submit_for_turn(&proposer, Blob::new(0, 40));
+    let last = submit_for_turn(Blob::new(0, 40));
     late.extend(last.ok().and_then(|(_, turn)| turn));
     proposer.stop();
     assert_eq!(recorder.in_flight(), 0, "turn: `stop` ends its proposal");

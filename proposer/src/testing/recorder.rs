@@ -110,8 +110,7 @@ impl Recorder {
         epoch: Option<Epoch>,
         payload: Blob,
     ) -> Result<ProposalId, AbortReason> {
-        let place = |tip: LogPosition| (tip.version.next(), epoch.unwrap_or(tip.epoch));
-        let (id, _) = self.submit_after(proposer, payload, Caller::Other, place)?;
+        let (id, _) = self.submit_as(proposer, Caller::Other, epoch, payload)?;
         Ok(id)
     }
 
@@ -124,24 +123,26 @@ impl Recorder {
         proposer: &impl Proposer,
         payload: Blob,
     ) -> Result<ProposalId, AbortReason> {
-        let (id, turn) = self.submit_for_turn(proposer, payload)?;
+        let (id, turn) = self.submit_as(proposer, Caller::Blocking, None, payload)?;
         if let Some(turn) = turn {
             turn.run();
         }
         Ok(id)
     }
 
-    /// Like [`Recorder::submit_blocking`], but returns the turn instead of running it.
+    /// Like [`Recorder::submit_in`], for any caller. Also returns the turn, if the proposer gives one.
     ///
     /// # Errors
     /// If this replica does not lead, or the proposer rejects the proposal.
-    pub fn submit_for_turn(
+    pub fn submit_as(
         &self,
         proposer: &impl Proposer,
+        caller: Caller,
+        epoch: Option<Epoch>,
         payload: Blob,
     ) -> Result<(ProposalId, Option<Turn>), AbortReason> {
-        let place = |tip: LogPosition| (tip.version.next(), tip.epoch);
-        self.submit_after(proposer, payload, Caller::Blocking, place)
+        let place = |tip: LogPosition| (tip.version.next(), epoch.unwrap_or(tip.epoch));
+        self.submit_after(proposer, payload, caller, place)
     }
 
     /// Submits the next proposal. `place` gets the position on which it is built, and returns its version and its epoch.

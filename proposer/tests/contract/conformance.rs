@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use proposer::testing::{Minimal, conformance, wrapper_conformance};
-use proposer::{AnyProposer, Faulty, Loopback, LoopbackOptions, Plan, Term};
+use proposer::testing::{Minimal, conformance};
+use proposer::{Faulty, Loopback, LoopbackOptions, Plan, Proposer, Term};
 
 #[test]
 fn loopback_conforms() {
@@ -16,16 +16,17 @@ fn the_minimal_log_conforms() {
 }
 
 #[test]
-fn all_wrappers_conform() {
-    wrapper_conformance(Arc::new);
-    wrapper_conformance(AnyProposer::new);
-    wrapper_conformance(|inner| Faulty::new(inner, Plan::none()));
-}
-
-#[test]
-#[should_panic = "the wrapper hides `quorum`"]
-fn a_wrapper_that_does_not_name_its_inner_proposer_is_found() {
-    wrapper_conformance(|_| Loopback::new());
+fn all_wrappers_conform_and_pass_on_the_limits() {
+    let wrappers: [fn(Loopback) -> Box<dyn Proposer>; 3] = [
+        |inner| Box::new(inner),
+        |inner| Box::new(Arc::new(inner)),
+        |inner| Box::new(Faulty::new(inner, Plan::none())),
+    ];
+    let limited = || Loopback::new().with_payload_bytes_max(1_000);
+    for wrap in wrappers {
+        assert_eq!(wrap(limited()).limits(), limited().limits());
+        conformance(|| wrap(Loopback::new()));
+    }
 }
 
 #[test]

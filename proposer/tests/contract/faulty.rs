@@ -7,20 +7,21 @@ use std::thread;
 use crate::hooked::{Hooked, Stop, at_the_second, stopped_in_a_call};
 use proposer::testing::{Blob, End, Recorder, conformance};
 use proposer::{
-    AbortReason, DropOutcome, Fault, Faulty, Loopback, Peer, Plan, Proposer, Replica, Version,
+    AbortReason, Caller, DropOutcome, Fault, Faulty, Loopback, Peer, Plan, Proposer, Replica,
+    Version,
 };
 
-fn start(plan: Plan) -> (Faulty<Loopback<Blob>, Blob>, Arc<Recorder>) {
+fn start(plan: Plan) -> (Faulty<Loopback>, Arc<Recorder>) {
     let faulty = Faulty::new(Loopback::new(), plan);
     let recorder = Arc::new(Recorder::new());
     faulty
-        .start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
+        .start(Arc::clone(&recorder) as Arc<dyn Replica>)
         .unwrap();
     (faulty, recorder)
 }
 
 fn submit(
-    faulty: &Faulty<Loopback<Blob>, Blob>,
+    faulty: &Faulty<Loopback>,
     recorder: &Recorder,
     seeds: std::ops::Range<u64>,
 ) -> Vec<proposer::ProposalId> {
@@ -90,10 +91,10 @@ fn rejects_a_proposal_built_on_a_dropped_one() {
     let mut late = proposer::Proposal {
         id,
         epoch: recorder.log_position().epoch,
-        payload: Blob::new(1, 10),
+        payload: Blob::new(1, 10).into(),
     };
     late.id.version = Version::new(2);
-    let refused = faulty.propose(late).unwrap_err();
+    let refused = faulty.propose(late, Caller::Other).unwrap_err();
     assert_eq!(refused.reason, AbortReason::Superseded);
     recorder.assert_kept();
 }
@@ -114,13 +115,13 @@ fn loses_and_regains_the_leadership() {
     let proposal = proposer::Proposal {
         id,
         epoch: recorder.log_position().epoch,
-        payload: Blob::new(3, 10),
+        payload: Blob::new(3, 10).into(),
     };
-    let refused = faulty.propose(proposal.clone()).unwrap_err();
+    let refused = faulty.propose(proposal.clone(), Caller::Other).unwrap_err();
     assert_eq!(refused.reason, AbortReason::NotLeader { leader });
     faulty.regain();
     assert!(recorder.leading() > before);
-    let refused = faulty.propose(proposal).unwrap_err();
+    let refused = faulty.propose(proposal, Caller::Other).unwrap_err();
     assert_eq!(refused.reason, AbortReason::NotLeader { leader: None });
     submit(&faulty, &recorder, 4..6);
     assert_eq!(recorder.payloads(), blobs([0, 4, 5]));

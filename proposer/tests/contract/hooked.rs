@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use proposer::testing::{Blob, Recorder};
 use proposer::{
-    AbortReason, Applied, Faulty, LogPosition, Outcome, Peer, Proposal, ProposalId, Proposer,
-    Replica, RestoreError, Term, Version,
+    AbortReason, Applied, DecodeError, Faulty, LogPosition, Outcome, Payload, Peer, Proposal,
+    ProposalId, Proposer, Replica, RestoreError, Term, Version,
 };
 
 /// How long to wait for something that must happen: far longer than anything takes on a slow machine.
@@ -36,16 +36,20 @@ impl Hooked {
     }
 }
 
-impl Replica<Blob> for Hooked {
-    fn apply(&self, proposal: Proposal<Blob>) -> Applied {
+impl Replica for Hooked {
+    fn apply(&self, proposal: Proposal) -> Applied {
         let answer = (self.on_apply)(proposal.id);
         answer.unwrap_or_else(|| self.recorder.apply(proposal))
     }
 
-    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal<Blob>>) -> Applied {
+    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal>) -> Applied {
         let mut applied = group.take(self.group_max).map(|one| self.apply(one));
         let refused = applied.find(|one| *one != Applied::Accepted);
         refused.unwrap_or(Applied::Accepted)
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        self.recorder.decode(bytes)
     }
 
     fn settle(&self, outcome: Outcome) {
@@ -84,10 +88,10 @@ pub(crate) type Stop = Arc<dyn Fn() + Send + Sync>;
 
 /// Runs `play` with a proposer that is stopped from inside a call of its replica, on another thread, because it may deadlock.
 /// Then checks that all proposals have ended, and that the replica was dropped.
-pub(crate) fn stopped_in_a_call<P: Proposer<Blob>>(
-    faulty: Faulty<P, Blob>,
+pub(crate) fn stopped_in_a_call<P: Proposer>(
+    faulty: Faulty<P>,
     hook: fn(&mut Hooked, Stop),
-    play: fn(&Faulty<P, Blob>, &Recorder),
+    play: fn(&Faulty<P>, &Recorder),
 ) {
     let (tell, told) = mpsc::channel();
     thread::spawn(move || {

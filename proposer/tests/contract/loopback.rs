@@ -6,7 +6,7 @@ use std::thread;
 
 use crate::hooked::{Hooked, PATIENCE};
 use proposer::testing::{Blob, Recorder};
-use proposer::{AbortReason, Epoch, Loopback, Proposal, Proposer, Term, Version};
+use proposer::{AbortReason, Caller, Epoch, Loopback, Proposal, Proposer, Term, Version};
 
 /// The log continued after a transaction on which the replica had panicked. The replica had not applied it, so the log rejected
 /// all of its later proposals as superseded.
@@ -32,9 +32,9 @@ fn a_replica_that_panics_ends_the_log() {
             version: Version::new(3),
         },
         epoch: Epoch::new(1),
-        payload: Blob::new(3, 10),
+        payload: Blob::new(3, 10).into(),
     };
-    let reason = log.propose(proposal).unwrap_err().reason;
+    let reason = log.propose(proposal, Caller::Other).unwrap_err().reason;
     let what = "the replica panicked on transaction 3 (term 1.0)";
     assert_eq!(reason, AbortReason::Failed(what.to_owned()));
     assert_eq!(recorder.ended(), Some(reason));
@@ -43,14 +43,11 @@ fn a_replica_that_panics_ends_the_log() {
 /// Returns a loopback and a replica that can stop it: `hook` gets a function that does so.
 fn stopped_by(
     hook: impl FnOnce(&mut Hooked, Box<dyn Fn() + Send + Sync>),
-) -> (Arc<Loopback<Blob>>, Arc<Recorder>, Hooked) {
+) -> (Arc<Loopback>, Arc<Recorder>, Hooked) {
     let (log, recorder) = (Arc::new(Loopback::new()), Arc::new(Recorder::new()));
     let way = Arc::clone(&log);
     let mut replica = Hooked::new(&recorder);
-    hook(
-        &mut replica,
-        Box::new(move || Proposer::<Blob>::stop(&*way)),
-    );
+    hook(&mut replica, Box::new(move || way.stop()));
     (log, recorder, replica)
 }
 

@@ -6,8 +6,9 @@ use std::thread;
 
 use proposer::testing::{Blob, conformance, durability};
 use proposer::{
-    AbortReason, Change, Epoch, HistoryError, Incarnation, Loopback, Outcome, Proposal, ProposalId,
-    Proposer, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, Epoch, HistoryError, Incarnation, Key, Limits,
+    LogHealth, Loopback, Outcome, Proposal, ProposalId, Proposer, Rejected, Replica, StartError,
+    Term, Turn, Version,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -30,13 +31,14 @@ enum Violation {
     HasAGapInParts,
     ReadsOutOfOrder,
     AppliesAfterTheEnd,
+    GivesEveryCallerATurn,
 }
 
 /// A loopback that violates the contract in one way, from the third proposal on.
 struct Broken {
-    inner: Loopback<Blob>,
+    inner: Loopback,
     violation: Violation,
-    replica: Mutex<Option<Arc<dyn Replica<Blob>>>>,
+    replica: Mutex<Option<Arc<dyn Replica>>>,
     /// A proposal that it accepted but has not forwarded.
     held: Mutex<Option<ProposalId>>,
 }
@@ -52,8 +54,8 @@ impl Broken {
     }
 }
 
-impl Proposer<Blob> for Broken {
-    fn start(&self, replica: Arc<dyn Replica<Blob>>) -> Result<(), StartError> {
+impl Proposer for Broken {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         *self.replica.lock().unwrap() = Some(Arc::clone(&replica));
         match self.inner.start(replica) {
             Err(StartError::Started) if self.violation == Violation::StartsTwice => Ok(()),
@@ -61,22 +63,22 @@ impl Proposer<Blob> for Broken {
         }
     }
 
-    fn propose(&self, mut proposal: Proposal<Blob>) -> Result<(), Rejected<Blob>> {
+    fn propose(&self, mut proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
         let Some(replica) = self.replica.lock().unwrap().clone() else {
-            return self.inner.propose(proposal);
+            return self.inner.propose(proposal, caller);
         };
         let original = proposal.clone();
         let from = proposal.id;
         if from.version < Version::new(3) {
-            return self.inner.propose(proposal);
+            return self.inner.propose(proposal, caller);
         }
         let reason = AbortReason::Superseded;
         match self.violation {
-            Violation::ForgetsOne => return Ok(()),
+            Violation::ForgetsOne => return Ok(Accepted::default()),
             Violation::AppliesWhatItAborted => replica.settle(Outcome::Aborted { from, reason }),
-            Violation::AltersThePayload => proposal.payload = Blob::new(0, 3),
+            Violation::AltersThePayload => proposal.payload = Blob::new(0, 3).into(),
             Violation::AltersWhatItRefuses => {
-                proposal.payload = Blob::new(0, 3);
+                proposal.payload = Blob::new(0, 3).into();
                 return Err(Rejected { proposal, reason });
             }
             Violation::FollowsInsidePropose => replica.follow(None),
@@ -95,32 +97,45 @@ impl Proposer<Blob> for Broken {
                 } else {
                     *self.held.lock().unwrap() = Some(from);
                 }
-                return Ok(());
+                return Ok(Accepted::default());
             }
             Violation::LeadsUnderTheSameTerm => replica.lead(Term::new(1)),
             Violation::AppliesAfterTheEnd => replica.end(reason),
             _ => {}
         }
-        self.inner.propose(proposal)?;
+        self.inner.propose(proposal, caller)?;
         match self.violation {
             Violation::AppliesTwice => drop(replica.apply(original)),
             Violation::SettlesWhatItApplied => {
                 let reason = AbortReason::Superseded;
                 replica.settle(Outcome::Unknown { from, reason });
             }
+            Violation::GivesEveryCallerATurn => {
+                return Ok(Accepted {
+                    joins_previous: false,
+                    turn: Some(Turn::new(|| (), || ())),
+                });
+            }
             _ => {}
         }
-        Ok(())
+        Ok(Accepted::default())
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Blob>>, HistoryError> {
-        match self.inner.changes_between(after, through) {
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        match self.inner.history(after, through, bytes_max) {
             Ok(mut changes) if self.violation == Violation::HasAGap && changes.len() > 2 => {
                 changes.remove(1);
+                Ok(changes)
+            }
+            Ok(mut changes)
+                if self.violation == Violation::HasAGapInParts && bytes_max < usize::MAX =>
+            {
+                changes.drain(..1);
                 Ok(changes)
             }
             Err(HistoryError::OutOfOrder { .. })
@@ -132,17 +147,20 @@ impl Proposer<Blob> for Broken {
         }
     }
 
-    fn first_changes_between(
-        &self,
-        after: Version,
-        through: Version,
-        _: usize,
-    ) -> Result<Vec<Change<Blob>>, HistoryError> {
-        let mut changes = self.changes_between(after, through)?;
-        if self.violation == Violation::HasAGapInParts {
-            changes.drain(..1);
-        }
-        Ok(changes)
+    fn limits(&self) -> Limits {
+        self.inner.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        self.inner.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.inner.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.inner.cluster()
     }
 
     fn stop(&self) {
@@ -156,7 +174,7 @@ impl Proposer<Blob> for Broken {
 }
 
 /// A proposal that the replica did not make, and that it skips.
-fn foreign() -> Proposal<Blob> {
+fn foreign() -> Proposal {
     Proposal {
         id: ProposalId {
             term: Term::ZERO,
@@ -164,12 +182,12 @@ fn foreign() -> Proposal<Blob> {
             version: Version::ZERO,
         },
         epoch: Epoch::new(1),
-        payload: Blob::new(0, 3),
+        payload: Blob::new(0, 3).into(),
     }
 }
 
 /// Calls the replica from two threads often enough that some calls overlap.
-fn overlap(replica: &dyn Replica<Blob>) {
+fn overlap(replica: &dyn Replica) {
     thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {
@@ -214,6 +232,10 @@ fn the_suite_names_each_violation() {
             Violation::LeadsUnderTheSameTerm,
             "not greater than all earlier ones",
         ),
+        (
+            Violation::GivesEveryCallerATurn,
+            "its caller does not block",
+        ),
         (Violation::StartsTwice, "Ok(())"),
         (Violation::TakesAfterStop, "stop: accepts no more proposals"),
         (Violation::KeepsTheReplica, "stop: drops the replica"),
@@ -240,16 +262,16 @@ enum Mistake {
 }
 
 /// A loopback with a mistake. It holds the lock of its last version while it calls the replica.
-struct Flawed(Loopback<Blob>, Mistake, Mutex<Version>);
+struct Flawed(Loopback, Mistake, Mutex<Version>);
 
-impl Proposer<Blob> for Flawed {
-    fn start(&self, replica: Arc<dyn Replica<Blob>>) -> Result<(), StartError> {
+impl Proposer for Flawed {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.0.start(replica)
     }
 
-    fn propose(&self, proposal: Proposal<Blob>) -> Result<(), Rejected<Blob>> {
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
         let (mut last, version) = (self.2.lock().unwrap(), proposal.id.version);
-        let (size, max) = (proposal.payload.as_ref().len(), 1_000);
+        let (size, max) = (proposal.payload.encoded_len(), 1_000);
         let reason = match self.1 {
             Mistake::AddsOne if version > last.next() => AbortReason::Superseded,
             Mistake::FailsOnLargePayloads if size > max => AbortReason::Failed("too big".into()),
@@ -257,23 +279,39 @@ impl Proposer<Blob> for Flawed {
             _ => {
                 return self
                     .0
-                    .propose(proposal)
-                    .map(|()| *last = version.max(*last));
+                    .propose(proposal, caller)
+                    .inspect(|_| *last = version.max(*last));
             }
         };
         Err(Rejected { proposal, reason })
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Blob>>, HistoryError> {
-        self.0.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.0.history(after, through, bytes_max)
     }
 
-    fn payload_bytes_max(&self) -> Option<usize> {
-        (self.1 == Mistake::DeclaresTooHighALimit).then_some(2_000)
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: (self.1 == Mistake::DeclaresTooHighALimit).then_some(2_000),
+            ..self.0.limits()
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        self.0.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.0.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.0.cluster()
     }
 
     fn stop(&self) {

@@ -3,8 +3,6 @@
 //! A save that these rules ask for writes at most twice as much as the log has grown or the state has shrunk since the last one. Only
 //! a lower limit in the options, or a lack of free space, makes saves more frequent. `docs/journal.md` adds the limits up.
 
-use std::time::Duration;
-
 use crate::compaction_limit::CompactionLimit;
 
 /// The least adaptive limit in bytes: a segment of `SwarmKit`'s log.
@@ -21,12 +19,11 @@ const LOG_BYTES_MIN: u64 = 16 << 20;
 const BYTES_PER_KEPT_ENTRY: u64 = 8 << 10;
 /// The least room for that part of the log. A file is never smaller than half of it, because of the zeros after its last record.
 const KEPT_BYTES_MIN: u64 = 128 << 10;
-/// Pause before a failed save is retried. It doubles with each failure, because an attempt may write the whole state.
-const RETRY_PAUSE_MIN: Duration = Duration::from_millis(250);
-/// The longest pause. A transaction that needs the space does not wait for it.
-const RETRY_PAUSE_MAX: Duration = Duration::from_mins(1);
 
 /// The limits of a log, which follow the size of its state.
+///
+/// After each group of transactions, [`observe`](Self::observe) the state, and ask whether a [save is due](Self::is_save_due). Call
+/// [`begin_save`](Self::begin_save) when one begins.
 #[derive(Clone, Copy, Debug)]
 pub struct DiskBudget {
     bytes_limit: CompactionLimit,
@@ -44,7 +41,8 @@ pub struct DiskBudget {
 }
 
 impl DiskBudget {
-    /// Returns the budget of an empty state, given the options of the log.
+    /// Returns the budget of an empty state. `bytes_limit` is for the log after the checkpoint, and `entries_kept` is the number of entries
+    /// to keep before it.
     #[must_use]
     pub const fn new(bytes_limit: CompactionLimit, entries_kept: u64) -> Self {
         Self {
@@ -77,18 +75,12 @@ impl DiskBudget {
         self.base_bytes = self.state_bytes;
     }
 
-    /// Whether to save the state again, given the log after the checkpoint, and the option `compact_after_entries` of a journal.
+    /// Whether to save the state again, given the size of the log after the checkpoint, and a limit for its entries.
     #[must_use]
     pub fn is_save_due(&self, entries: u64, bytes: u64, entries_limit: CompactionLimit) -> bool {
         entries >= self.unsaved_entries_max(entries_limit)
             || self.is_log_long(bytes)
             || self.has_state_shrunk()
-    }
-
-    /// Returns how long to wait after a failed save, given the pause before that attempt.
-    #[must_use]
-    pub fn retry_pause(last: Option<Duration>) -> Duration {
-        last.map_or(RETRY_PAUSE_MIN, |last| RETRY_PAUSE_MAX.min(last * 2))
     }
 
     /// Whether the log after the checkpoint has grown enough to save the state again.

@@ -9,9 +9,12 @@ thread_local! {
     static THREAD: u8 = const { 0 };
 }
 
-/// The thread that is calling the replica, identified by the address of its `THREAD`; 0 if there is none.
+/// Remembers which thread is calling the replica, so that [`Proposer::stop`](crate::Proposer::stop) does not wait for its own caller.
 #[derive(Debug, Default)]
-pub struct CallingThread(AtomicUsize);
+pub struct CallingThread(
+    /// The address of that thread's `THREAD`; 0 if there is none.
+    AtomicUsize,
+);
 
 /// Marks a call of the replica until it is dropped.
 #[derive(Debug)]
@@ -19,12 +22,14 @@ pub struct CallGuard<'a>(&'a CallingThread);
 
 impl CallingThread {
     /// Marks the start of a call. Calls must not overlap.
+    #[must_use = "the call ends when the guard is dropped"]
     pub fn call(&self) -> CallGuard<'_> {
         self.0.store(this_thread(), Ordering::Relaxed);
         CallGuard(self)
     }
 
     /// Whether this thread is inside a call.
+    #[must_use]
     pub fn is_this_thread(&self) -> bool {
         // Relaxed is enough: only this thread stores its own address.
         self.0.load(Ordering::Relaxed) == this_thread()

@@ -4,8 +4,7 @@
 
 use std::io::{self, Read, Write};
 
-use proposer::internal::erased::Replica;
-use proposer::{LogPosition, RestoreError};
+use proposer::{LogPosition, Replica, RestoreError};
 use tokio::sync::mpsc;
 
 use crate::connection::statement;
@@ -55,7 +54,7 @@ impl Checkpoint {
     }
 
     /// Gives the state to the replica, and returns its position.
-    pub(crate) fn load(&self, shared: &Shared, replica: &Replica) -> Result<LogPosition> {
+    pub(crate) fn load(&self, shared: &Shared, replica: &dyn Replica) -> Result<LogPosition> {
         match self.id {
             Some(id) => Saved::Checkpoint(id).load(self.parts, shared, replica),
             None => Ok(replica.log_position()),
@@ -77,7 +76,7 @@ impl Saved {
         self,
         count: i64,
         shared: &Shared,
-        replica: &Replica,
+        replica: &dyn Replica,
     ) -> Result<LogPosition> {
         let (name, purpose, id) = self.names();
         let read = match self {
@@ -213,7 +212,7 @@ impl Write for Saving<'_> {
 /// Saves the state of the leader of `term`, which has applied the log up to `cursor`.
 pub(crate) fn save(
     shared: &Shared,
-    replica: &Replica,
+    replica: &dyn Replica,
     term: i64,
     cursor: Cursor,
 ) -> io::Result<Checkpoint> {

@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use std::{fmt, thread};
 
-use proposer::{DatabaseProblem, Key, Payload, StartError};
+use proposer::{DatabaseProblem, Key, StartError};
 
 use crate::connection::Target;
 use crate::control::new_runtime;
@@ -74,7 +74,7 @@ impl Database {
     ///
     /// Use it if your program has settings of its own. Otherwise, `StoreSettings` of `store-cli` calls it for you.
     #[must_use = "nothing happens until a store starts the log"]
-    pub fn open<T: Payload>(&self) -> Postgres<T> {
+    pub fn open(&self) -> Postgres {
         self.log(Origin::Existing)
     }
 
@@ -82,7 +82,7 @@ impl Database {
     ///
     /// Call it from a command that an operator runs once. A program that fell back to it would turn a wrong URL into an empty service.
     #[must_use = "nothing happens until a store starts the log"]
-    pub fn create<T: Payload>(&self) -> Postgres<T> {
+    pub fn create(&self) -> Postgres {
         self.log(Origin::Empty)
     }
 
@@ -91,7 +91,7 @@ impl Database {
     /// The start checks the whole backup first, and then creates everything in one transaction. A new epoch begins, and the versions and
     /// fencing tokens exceed those of the backup's history.
     #[must_use = "nothing happens until a store starts the log"]
-    pub fn create_from<T: Payload>(&self, backup: impl Read + Send + 'static) -> Postgres<T> {
+    pub fn create_from(&self, backup: impl Read + Send + 'static) -> Postgres {
         self.log(Origin::Backup(Box::new(backup)))
     }
 
@@ -101,11 +101,11 @@ impl Database {
     /// If the service still exists on another server, the start halts it there, or fails if it has newer writes there. Call this from a
     /// command that an operator runs, because only a person knows which state is wanted.
     #[must_use = "nothing happens until a store starts the log"]
-    pub fn resume<T: Payload>(&self, choice: Resume) -> Postgres<T> {
+    pub fn resume(&self, choice: Resume) -> Postgres {
         self.log(Origin::Resumed(choice))
     }
 
-    pub(crate) fn log<T: Payload>(&self, origin: Origin) -> Postgres<T> {
+    pub(crate) fn log(&self, origin: Origin) -> Postgres {
         let key = self.key.clone();
         Postgres::new(self.target.clone(), Plan { origin, key })
     }

@@ -22,8 +22,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Instant;
 
-use proposer::internal::erased::Replica;
-use proposer::{AbortReason, Key};
+use proposer::{AbortReason, Key, Replica};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 use tokio_postgres::Row;
@@ -59,7 +58,7 @@ pub(crate) struct Driver {
     shared: Arc<Shared>,
     runtime: Runtime,
     session: Session,
-    replica: Arc<Replica>,
+    replica: Arc<dyn Replica>,
     is_starting: bool,
     appender: Appender,
     compactor: Compactor,
@@ -71,7 +70,7 @@ pub(crate) struct Driver {
 pub(crate) fn run(
     shared: &Arc<Shared>,
     seat: &Seat,
-    replica: Arc<Replica>,
+    replica: Arc<dyn Replica>,
     plan: Plan,
     report: &mpsc::Sender<Result>,
 ) {
@@ -132,7 +131,7 @@ impl Driver {
             target,
             key: key.as_ref(),
             replica: &*self.replica,
-            formats: (shared.payloads.formats)(),
+            formats: self.replica.formats(),
         };
         let (mut resume, mut preview) = (None, None);
         match origin {
@@ -320,7 +319,7 @@ impl Driver {
             shared.target.host_names(),
             shared.target.schema.clone(),
             shared.id,
-            (shared.payloads.formats)(),
+            self.replica.formats(),
             shared.seal().service,
             seen.is_in_place,
             seen.server,

@@ -1,6 +1,5 @@
 //! Committed transactions: the newest from memory, and older ones from the log's table.
 
-use proposer::internal::erased::AnyPayload;
 use proposer::{Change, HistoryError, Version};
 
 use crate::connection::statement;
@@ -9,7 +8,7 @@ use crate::shared::{Shared, lock};
 use crate::tables::row::{Batch, Cursor, Reader, incomplete, proposals_after};
 use crate::tables::sql;
 
-type Changes = Vec<Change<AnyPayload>>;
+type Changes = Vec<Change>;
 
 enum Found {
     Changes(Changes),
@@ -65,8 +64,7 @@ fn read(shared: &Shared, after: Version, through: Version, mut bytes: usize) -> 
         for proposal in proposals_after(&entries, after)? {
             let version = proposal.id.version;
             // The versions before a leap may belong to a history that was lost. An earlier release may have written a retired format.
-            let payload =
-                (version == last.next()).then(|| (shared.payloads.decode)(proposal.payload));
+            let payload = (version == last.next()).then(|| shared.replica.decode(proposal.payload));
             let Some(Ok(payload)) = payload else {
                 return Ok(Found::After(version));
             };

@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, OnceLock, mpsc};
 use std::thread;
 use std::time::Instant;
 
-use proposer::internal::erased::{AnyPayload, PayloadType, Proposal, Rejected, Replica};
 use proposer::internal::threads::{self, Joinable};
 use proposer::process::Process;
 use proposer::{
-    AbortReason, Change, HistoryError, Key, LogStats, ProposalId, RequestError, StartError, Version,
+    AbortReason, Accepted, Caller, Change, HistoryError, Key, LogStats, Proposal, Rejected,
+    Replica, RequestError, StartError, Version,
 };
 
 use crate::connection::Target;
@@ -40,9 +40,9 @@ pub(crate) fn start_error(place: String, Error { problem, what, .. }: Error) -> 
 }
 
 impl Instance {
-    pub(crate) fn new(target: Target, plan: Plan, payloads: PayloadType) -> Self {
+    pub(crate) fn new(target: Target, plan: Plan) -> Self {
         Self {
-            shared: Arc::new(Shared::new(target, payloads)),
+            shared: Arc::new(Shared::new(target)),
             key: plan.key.clone(),
             process: Process::current(),
             plan: Mutex::new(Some(plan)),
@@ -51,13 +51,14 @@ impl Instance {
         }
     }
 
-    pub(crate) fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
+    pub(crate) fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         let place = self.shared.target.place();
         let (report, result) = mpsc::channel();
         self.process.check_start(&place)?;
         // A stop waits for this lock, so that it finds the thread.
         let mut unused = lock(&self.plan);
         let plan = unused.take().ok_or(StartError::Started)?;
+        self.shared.connect(&replica);
         let shared = Arc::clone(&self.shared);
         let seat = Arc::clone(&self.seat);
         let thread = threads::builder("postgres-log")
@@ -74,32 +75,30 @@ impl Instance {
         })
     }
 
-    pub(crate) fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
-        let size = proposal.payload.encoded_len();
+    pub(crate) fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
         let id = proposal.id;
-        self.shared.decide(|state, _, effects| {
-            state.propose(proposal, size, effects)?;
-            if state.is_next(id) && caller::accept_offer(&self.shared, id) {
+        let may_commit = caller == Caller::Blocking && caller::may_block();
+        let (joins_previous, has_turn) = self.shared.decide(|state, _, effects| {
+            state.propose(proposal, effects)?;
+            let has_turn = may_commit && state.is_next(id);
+            if has_turn {
+                // The turn commits the proposal, or wakes the driver for it.
                 effects.wakes_driver = false;
             }
-            Ok(())
+            Ok((state.joins_previous(id), has_turn))
+        })?;
+        Ok(Accepted {
+            joins_previous,
+            turn: has_turn.then(|| caller::turn(&self.shared, &self.seat, id)),
         })
     }
 
-    pub(crate) fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
-        caller::commit(&self.shared, &self.seat, submit);
-    }
-
-    pub(crate) fn joins_previous(&self, id: ProposalId) -> bool {
-        self.shared.look(|state| state.joins_previous(id))
-    }
-
-    pub(crate) fn changes_between(
+    pub(crate) fn history(
         &self,
         after: Version,
         through: Version,
         bytes: usize,
-    ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+    ) -> Result<Vec<Change>, HistoryError> {
         self.process
             .check()
             .map_err(|reason| HistoryError::Failed(reason.to_string()))?;

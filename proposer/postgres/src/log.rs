@@ -1,13 +1,10 @@
-//! An instance as a [`Proposer`]. It only hides and restores the type of the payloads, so a program compiles nothing else again.
+//! An instance as a [`Proposer`]: the public handle of the log.
 
 use std::fmt;
-use std::marker::PhantomData;
 use std::sync::Arc;
 
-use proposer::internal::erased::{self, PayloadType};
-use proposer::process::Process;
 use proposer::{
-    Change, Cluster, HistoryError, Key, LogStats, Payload, Proposal, ProposalId, Proposer, Quorum,
+    Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Proposal, Proposer,
     Rejected, Replica, RequestError, StartError, Version,
 };
 
@@ -18,16 +15,14 @@ use crate::instance::Instance;
 /// The log of one instance. Get it from a [`Database`](crate::Database), and give it to `Store::new`.
 ///
 /// It belongs to the process that has made it. Dropping it stops it, and lets another instance lead.
-pub struct Postgres<T> {
+pub struct Postgres {
     instance: Instance,
-    payload: PhantomData<fn(T) -> T>,
 }
 
-impl<T: Payload> Postgres<T> {
+impl Postgres {
     pub(crate) fn new(target: Target, plan: Plan) -> Self {
         Self {
-            instance: Instance::new(target, plan, PayloadType::of::<T>()),
-            payload: PhantomData,
+            instance: Instance::new(target, plan),
         }
     }
 
@@ -43,63 +38,47 @@ impl<T: Payload> Postgres<T> {
     }
 }
 
-impl<T: Payload> Proposer<T> for Postgres<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
-        self.instance.start(erased::replica(replica))
+impl Proposer for Postgres {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
+        self.instance.start(replica)
     }
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
-        erased::propose(proposal, |proposal| self.instance.propose(proposal))
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
+        self.instance.propose(proposal, caller)
     }
 
-    fn commit_on_this_thread(&self, submit: &mut dyn FnMut()) {
-        self.instance.commit_on_this_thread(submit);
-    }
-
-    fn joins_previous(&self, id: ProposalId) -> bool {
-        self.instance.joins_previous(id)
-    }
-
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.first_changes_between(after, through, usize::MAX)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.instance.history(after, through, bytes_max)
     }
 
-    fn first_changes_between(
-        &self,
-        after: Version,
-        through: Version,
-        bytes: usize,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        let changes = self.instance.changes_between(after, through, bytes)?;
-        Ok(erased::typed_changes(&changes))
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: Some(self.instance.shared.target.options.payload_bytes_max),
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: Some(self.instance.process),
+        }
     }
 
-    fn quorum(&self) -> Option<&dyn Quorum> {
-        Some(&self.instance)
-    }
-
-    fn cluster(&self) -> Option<&dyn Cluster> {
-        Some(&self.instance)
-    }
-
-    fn log_stats(&self) -> Option<LogStats> {
-        self.instance.log_stats()
-    }
-
-    fn payload_bytes_max(&self) -> Option<usize> {
-        Some(self.instance.shared.target.options.payload_bytes_max)
+    fn health(&self) -> LogHealth {
+        LogHealth {
+            // The database has the disk. `Instances::problems` reports a commit that hangs.
+            overdue_flush: None,
+            stats: self.instance.log_stats(),
+        }
     }
 
     fn key(&self) -> Option<Key> {
         self.instance.key.clone()
     }
 
-    fn process(&self) -> Option<Process> {
-        Some(self.instance.process)
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        Some(&self.instance)
     }
 
     fn stop(&self) {
@@ -107,7 +86,7 @@ impl<T: Payload> Proposer<T> for Postgres<T> {
     }
 }
 
-impl<T> fmt::Debug for Postgres<T> {
+impl fmt::Debug for Postgres {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shared = &self.instance.shared;
         f.debug_struct("Postgres")

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use proposer::CompactionLimit;
 use proposer::internal::limits::PAYLOAD_BYTES_MAX;
+use proposer::kit::STATE_BYTES_MAX;
 
 use crate::error::{Error, Result};
 
-/// The limit of any payload, which is that of a member. It leaves room for the header within the gigabyte that a follower collects.
-pub(crate) const STATE_BYTES_MAX: usize = (1 << 30) - (1 << 20);
 /// How often a busy instance looks for news that no notification has announced.
 pub(crate) const POLL: Duration = Duration::from_millis(100);
 const TIME_MIN: Duration = Duration::from_millis(100);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use proposer::{LogPosition, Payload, StartError, Version};
+use proposer::{LogPosition, StartError, Version};
 use tokio::time::sleep;
 
 use crate::connection::{Dialer, Reach, Session, Target, statement};
@@ -105,7 +105,7 @@ pub fn doubts(database: &Database) -> Result<(Option<Halted>, Vec<Rescued>), Sta
 
 /// Returns a log whose start only loads the rescued state with this version, or else the database's, and then stops.
 #[must_use]
-pub fn preview<T: Payload>(database: &Database, rescued: Option<Version>) -> Postgres<T> {
+pub fn preview(database: &Database, rescued: Option<Version>) -> Postgres {
     database.log(Origin::Preview(rescued.map(|it| it.get().cast_signed())))
 }
 

@@ -2,8 +2,7 @@
 
 use std::time::SystemTime;
 
-use proposer::internal::erased::Replica;
-use proposer::{Epoch, LogPosition, Version};
+use proposer::{Epoch, LogPosition, Replica, Version};
 use tokio_postgres::Row;
 
 use crate::checkpoint::{Saved, write_parts};
@@ -44,7 +43,7 @@ impl Rescued {
         rows.iter().map(one).collect()
     }
 
-    pub(crate) fn load(&self, shared: &Shared, replica: &Replica) -> Result<LogPosition> {
+    pub(crate) fn load(&self, shared: &Shared, replica: &dyn Replica) -> Result<LogPosition> {
         Saved::Rescued(self.id).load(self.parts, shared, replica)
     }
 }
@@ -56,7 +55,7 @@ pub(crate) fn unknown(version: i64) -> Error {
 }
 
 /// Saves the state of a replica that applies nothing meanwhile.
-pub(crate) fn save(shared: &Shared, replica: &Replica) -> Result {
+pub(crate) fn save(shared: &Shared, replica: &dyn Replica) -> Result {
     let bulk = shared.bulk();
     let id = random();
     let LogPosition { epoch, version, .. } = replica.log_position();

@@ -4,8 +4,7 @@ use std::io::{BufReader, Read};
 use std::sync::Arc;
 
 use proposer::internal::backup;
-use proposer::internal::erased::Replica;
-use proposer::{DatabaseProblem, Key, Release};
+use proposer::{DatabaseProblem, Key, Release, Replica};
 use tokio::runtime::Runtime;
 
 use crate::checkpoint::{Saved, write_parts};
@@ -120,7 +119,7 @@ pub(crate) struct Creation<'a> {
     pub(crate) runtime: &'a Runtime,
     pub(crate) target: &'a Target,
     pub(crate) key: Option<&'a Key>,
-    pub(crate) replica: &'a Replica,
+    pub(crate) replica: &'a dyn Replica,
     pub(crate) formats: Vec<u8>,
 }
 

@@ -1,4 +1,5 @@
 //! What the threads of an instance share. No thread holds two of its locks, or one across a statement or a call of the replica.
+//! The only exceptions are the replica's questions about formats, which take no lock.
 
 pub(crate) mod bulk;
 mod turn;
@@ -7,9 +8,9 @@ use std::cell::Cell;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-use proposer::internal::erased::{AnyPayload, PayloadType};
 use proposer::internal::limits::{MEMORY_BYTES_MAX, MEMORY_ENTRIES_MAX};
-use proposer::{AbortReason, LogPosition, LogStats, Tail, Version};
+use proposer::kit::WeakReplica;
+use proposer::{AbortReason, LogPosition, LogStats, Replica, Tail, Version};
 use tokio::sync::{Notify, watch};
 
 use self::bulk::Bulk;
@@ -31,14 +32,15 @@ pub(crate) struct Shared {
     pub(crate) dialer: Arc<Dialer>,
     /// Random, and new for each start. It is short, so that people and JSON programs can read it.
     pub(crate) id: i64,
-    pub(crate) payloads: PayloadType,
+    /// Decodes the history that is read from the table.
+    pub(crate) replica: WeakReplica,
     /// Both are set during the start.
     pub(crate) seal: OnceLock<Seal>,
     pub(crate) bulk: OnceLock<Bulk>,
     state: Mutex<State>,
     leader_changed: Condvar,
     pub(crate) mailbox: Mutex<Mailbox>,
-    pub(crate) history: Mutex<Tail<AnyPayload>>,
+    pub(crate) history: Mutex<Tail>,
     pub(crate) log_stats: Mutex<LogStats>,
     pub(crate) turn: Turn,
     /// They wake the driver while it waits for an append, and the tasks of the control thread.
@@ -58,26 +60,20 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Returns an empty history with a journal's limits, which the rule for a quota assumes.
-pub(crate) fn tail(position: LogPosition) -> Tail<AnyPayload> {
+pub(crate) fn tail(position: LogPosition) -> Tail {
     Tail::new(position, MEMORY_ENTRIES_MAX, MEMORY_BYTES_MAX)
 }
 
 impl Shared {
-    pub(crate) fn new(target: Target, payloads: PayloadType) -> Self {
+    pub(crate) fn new(target: Target) -> Self {
         let id = (random() >> 23).max(1);
-        let state = State::new(
-            id,
-            &target.options,
-            payloads,
-            target.can_listen(),
-            Instant::now(),
-        );
+        let state = State::new(id, &target.options, target.can_listen(), Instant::now());
         let target = Arc::new(target);
         Self {
             dialer: Dialer::new(&target),
             target,
             id,
-            payloads,
+            replica: WeakReplica::default(),
             seal: OnceLock::new(),
             bulk: OnceLock::new(),
             state: Mutex::new(state),
@@ -93,6 +89,12 @@ impl Shared {
             changed: watch::Sender::new(()),
             is_stopping: watch::Sender::new(false),
         }
+    }
+
+    /// Learns the replica of the start, before the first heartbeat.
+    pub(crate) fn connect(&self, replica: &Arc<dyn Replica>) {
+        self.replica.connect(replica);
+        lock(&self.state).connect(replica);
     }
 
     /// Lets the state decide at the current time, and then carries out the effects.

@@ -31,11 +31,13 @@ mod survivors;
 mod tests;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use proposer::internal::erased::PayloadType;
-use proposer::{AbortReason, ClusterStats, Confirmation, LogPosition, Peer, RequestError, Term};
+use proposer::{
+    AbortReason, ClusterStats, Confirmation, LogPosition, Peer, Replica, RequestError, Term,
+};
 
 pub(crate) use self::action::{Action, Call, Effects};
 use self::doubt::Doubt;
@@ -111,20 +113,14 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn new(
-        id: i64,
-        options: &PostgresOptions,
-        payloads: PayloadType,
-        listens: bool,
-        now: Instant,
-    ) -> Self {
+    pub(crate) fn new(id: i64, options: &PostgresOptions, listens: bool, now: Instant) -> Self {
         Self {
             options: options.clone(),
             polling: Polling::new(listens, options),
             role: Role::Following(Following::after(Cursor::default(), NO_LEADER, now)),
             told: Told::Follows(None),
             intent: None,
-            roster: Roster::new(id, options, payloads, now),
+            roster: Roster::new(id, options, now),
             health: Health::new(options, now),
             reads: Reads::default(),
             repair: Repair::new(options),
@@ -142,6 +138,11 @@ impl State {
             ended: None,
             published: Default::default(),
         }
+    }
+
+    /// Learns which formats the replica writes and reads.
+    pub(crate) fn connect(&mut self, replica: &Arc<dyn Replica>) {
+        self.roster.connect(replica);
     }
 }
 

@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
-use proposer::internal::erased::{self, PayloadType};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{Proposer, Replica, StartError, Term};
 use proposer_journal::internal::{EntryId, EntryKind, SharedEntry};
@@ -121,15 +120,11 @@ impl StoreBuilder<Types, LogStore, StateMachine, TempDir> for Builder {
         let shared = Arc::new(MemberState::new(
             0,
             RaftOptions::default(),
-            PayloadType::of::<Blob>(),
             storage.disk_state(),
             Arc::default(),
             tokio::sync::mpsc::unbounded_channel().0,
         ));
-        let driver = Driver::new(
-            Arc::clone(&shared),
-            erased::replica(Arc::new(Recorder::new())),
-        );
+        let driver = Driver::new(Arc::clone(&shared), Arc::new(Recorder::new()));
         let (driver, states) = (Arc::new(driver), storage.states);
         let growth = Growth::new(Arc::clone(&driver), Arc::clone(&states));
         let machine = StateMachine::open(driver, states, Arc::new(growth), false).unwrap();
@@ -151,9 +146,9 @@ fn the_storages_pass_the_suite_of_openraft() {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "`TestCluster` calls it so")]
-fn record(raft: Arc<Raft<Blob>>) -> Result<Arc<Recorder>, StartError> {
+fn record(raft: Arc<Raft>) -> Result<Arc<Recorder>, StartError> {
     let recorder = Arc::new(Recorder::new());
-    raft.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)?;
+    raft.start(Arc::clone(&recorder) as Arc<dyn Replica>)?;
     Ok(recorder)
 }
 

@@ -27,7 +27,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fmt, io, thread};
 
-use proposer::{MemberId, Payload, StartError};
+use proposer::{MemberId, StartError};
 use tempfile::TempDir;
 
 use crate::base::leadership::Leadership;
@@ -41,22 +41,22 @@ use crate::transport::in_process::InProcess;
 const PATIENCE: Duration = Duration::from_mins(1);
 const POLL: Duration = Duration::from_millis(5);
 
-type Configure<T> = dyn Fn(MemberId, RaftBuilder<T>) -> RaftBuilder<T> + Send + Sync;
-type Open<T, S> = dyn Fn(Arc<Raft<T>>) -> Result<S, StartError> + Send + Sync;
+type Configure = dyn Fn(MemberId, RaftBuilder) -> RaftBuilder + Send + Sync;
+type Open<S> = dyn Fn(Arc<Raft>) -> Result<S, StartError> + Send + Sync;
 
 /// Members in this process. Their IDs count from 1, and member N has the address `member-N`. Dropping the cluster stops them.
 ///
 /// `S` is what runs on each member: a store, or a whole service that contains one.
-pub struct TestCluster<T: Payload, S> {
+pub struct TestCluster<S> {
     network: InProcess,
     first: Vec<(MemberId, String)>,
-    configure: Box<Configure<T>>,
-    open: Box<Open<T, S>>,
-    state: Mutex<State<T, S>>,
+    configure: Box<Configure>,
+    open: Box<Open<S>>,
+    state: Mutex<State<S>>,
 }
 
-struct State<T: Payload, S> {
-    running: BTreeMap<MemberId, Arc<TestMember<T, S>>>,
+struct State<S> {
+    running: BTreeMap<MemberId, Arc<TestMember<S>>>,
     /// The storages in memory, which outlast a stop.
     storages: BTreeMap<MemberId, Storage>,
     /// The directories of members that have a key, because only files are encrypted.
@@ -68,7 +68,7 @@ struct State<T: Payload, S> {
 /// One run of a member. A restart makes a new one.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct TestMember<T: Payload, S> {
+pub struct TestMember<S> {
     /// Its ID.
     pub id: MemberId,
     /// The address at which the others reach it.
@@ -76,10 +76,10 @@ pub struct TestMember<T: Payload, S> {
     /// Its store.
     pub store: S,
     /// Its log.
-    pub raft: Arc<Raft<T>>,
+    pub raft: Arc<Raft>,
 }
 
-impl<T: Payload, S> TestCluster<T, S> {
+impl<S> TestCluster<S> {
     /// Starts three members with storages in memory, and waits until they all follow one leader.
     ///
     /// `open` opens the store of a member, at each start. In the simplest case, it is `Store::<Tables>::new`.
@@ -87,7 +87,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     /// # Panics
     /// If a member does not start, or no cluster is bootstrapped within a minute.
     pub fn start(
-        open: impl Fn(Arc<Raft<T>>) -> Result<S, StartError> + Send + Sync + 'static,
+        open: impl Fn(Arc<Raft>) -> Result<S, StartError> + Send + Sync + 'static,
     ) -> Self {
         Self::start_with(3, |_, builder| builder, open)
     }
@@ -99,8 +99,8 @@ impl<T: Payload, S> TestCluster<T, S> {
     /// Like [`start`](Self::start).
     pub fn start_with(
         members: u64,
-        configure: impl Fn(MemberId, RaftBuilder<T>) -> RaftBuilder<T> + Send + Sync + 'static,
-        open: impl Fn(Arc<Raft<T>>) -> Result<S, StartError> + Send + Sync + 'static,
+        configure: impl Fn(MemberId, RaftBuilder) -> RaftBuilder + Send + Sync + 'static,
+        open: impl Fn(Arc<Raft>) -> Result<S, StartError> + Send + Sync + 'static,
     ) -> Self {
         let first = (1..=members).map(MemberId::new).map(|id| (id, address(id)));
         let cluster = Self {
@@ -137,7 +137,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     /// # Panics
     /// If none leads within a minute.
     #[must_use]
-    pub fn leader(&self) -> Arc<TestMember<T, S>> {
+    pub fn leader(&self) -> Arc<TestMember<S>> {
         until("a member leads", || {
             let members = self.connected();
             // A former leader may not have heard of its successor yet.
@@ -153,7 +153,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     /// # Panics
     /// If none does within a minute.
     #[must_use]
-    pub fn follower(&self) -> Arc<TestMember<T, S>> {
+    pub fn follower(&self) -> Arc<TestMember<S>> {
         until("a member follows the leader", || {
             let leader = self.leader();
             self.connected().into_iter().find(|member| {
@@ -167,14 +167,14 @@ impl<T: Payload, S> TestCluster<T, S> {
     /// # Panics
     /// If it is stopped, or was never started.
     #[must_use]
-    pub fn member(&self, id: MemberId) -> Arc<TestMember<T, S>> {
+    pub fn member(&self, id: MemberId) -> Arc<TestMember<S>> {
         let member = lock(&self.state).running.get(&id).cloned();
         member.unwrap_or_else(|| panic!("member {id} does not run"))
     }
 
     /// Returns all members that were started and not stopped, in the order of their IDs.
     #[must_use]
-    pub fn members(&self) -> Vec<Arc<TestMember<T, S>>> {
+    pub fn members(&self) -> Vec<Arc<TestMember<S>>> {
         lock(&self.state).running.values().cloned().collect()
     }
 
@@ -192,7 +192,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     ///
     /// # Panics
     /// If the member does not start.
-    pub fn restart(&self, id: MemberId) -> Arc<TestMember<T, S>> {
+    pub fn restart(&self, id: MemberId) -> Arc<TestMember<S>> {
         let started = self.restart_with(id, |builder| {
             let mut members = self.first.clone();
             if members.iter().all(|(first, _)| *first != id) {
@@ -211,8 +211,8 @@ impl<T: Payload, S> TestCluster<T, S> {
     pub fn restart_with(
         &self,
         id: MemberId,
-        build: impl FnOnce(RaftBuilder<T>) -> Result<Raft<T>, StartError>,
-    ) -> Result<Arc<TestMember<T, S>>, StartError> {
+        build: impl FnOnce(RaftBuilder) -> Result<Raft, StartError>,
+    ) -> Result<Arc<TestMember<S>>, StartError> {
         self.stop(id);
         let mut builder = (self.configure)(id, Raft::builder(id));
         if builder.settings.transport.is_none() {
@@ -267,7 +267,7 @@ impl<T: Payload, S> TestCluster<T, S> {
             .map_or_else(|| address(id), |member| member.address.clone())
     }
 
-    fn connected(&self) -> Vec<Arc<TestMember<T, S>>> {
+    fn connected(&self) -> Vec<Arc<TestMember<S>>> {
         let state = lock(&self.state);
         let members = state.running.values();
         members
@@ -277,7 +277,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     }
 
     /// Gives a member the storage that it had, or a new one.
-    fn with_storage(&self, id: MemberId, builder: RaftBuilder<T>) -> io::Result<RaftBuilder<T>> {
+    fn with_storage(&self, id: MemberId, builder: RaftBuilder) -> io::Result<RaftBuilder> {
         let State { storages, dirs, .. } = &mut *lock(&self.state);
         if !storages.contains_key(&id) && !dirs.contains_key(&id) {
             match builder.settings.key {
@@ -292,7 +292,7 @@ impl<T: Payload, S> TestCluster<T, S> {
     }
 }
 
-impl<T: Payload, S> Drop for TestCluster<T, S> {
+impl<S> Drop for TestCluster<S> {
     fn drop(&mut self) {
         for member in self.members() {
             self.stop(member.id);
@@ -300,7 +300,7 @@ impl<T: Payload, S> Drop for TestCluster<T, S> {
     }
 }
 
-impl<T: Payload, S> fmt::Debug for TestCluster<T, S> {
+impl<S> fmt::Debug for TestCluster<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = lock(&self.state);
         f.debug_struct("TestCluster")

@@ -12,7 +12,7 @@ use proposer::testing::{self, Blob, End, Recorder, Replicas};
 use proposer::{AbortReason, CompactionLimit, Proposer, Replica};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 
-fn member(storage: Storage, options: RaftOptions) -> Raft<Blob> {
+fn member(storage: Storage, options: RaftOptions) -> Raft {
     let transport = InProcess::new().member("one");
     Raft::builder(MemberId::new(1))
         .transport(transport)
@@ -58,7 +58,7 @@ struct Trio(InProcess);
 const ADDRESSES: [&str; 3] = ["one", "two", "three"];
 
 impl Replicas for Trio {
-    type Log = Raft<Blob>;
+    type Log = Raft;
 
     fn open(&self, replica: usize) -> Self::Log {
         let members: Vec<_> = (1..).map(MemberId::new).zip(ADDRESSES).collect();
@@ -111,7 +111,7 @@ fn a_checkpoint_changes_no_limits() {
     let start = || {
         let recorder = Arc::new(Recorder::new());
         let member = member(Storage::open(dir.path()).unwrap(), options.clone());
-        let replica = Arc::clone(&recorder) as Arc<dyn Replica<Blob>>;
+        let replica = Arc::clone(&recorder) as Arc<dyn Replica>;
         member.start(replica).unwrap();
         (member, recorder)
     };
@@ -139,7 +139,7 @@ fn a_state_that_cannot_be_saved_is_saved_later() {
         member(Storage::open(dir.path()).unwrap(), options),
         Arc::new(Recorder::new()),
     );
-    let replica = Arc::clone(&recorder) as Arc<dyn Replica<Blob>>;
+    let replica = Arc::clone(&recorder) as Arc<dyn Replica>;
     member.start(replica).unwrap();
     let (states, elsewhere) = (dir.path().join("states"), dir.path().join("elsewhere"));
     fs::rename(&states, &elsewhere).unwrap();

@@ -73,7 +73,7 @@ fn lose_power(dir: &Path) {
     }
 }
 
-fn start(dir: &Path) -> Result<(Journal<Blob>, Arc<Recorder>), StartError> {
+fn start(dir: &Path) -> Result<(Journal, Arc<Recorder>), StartError> {
     let journal = Journal::open_or_create(dir, JournalOptions::default())?;
     let recorder = Arc::new(Recorder::new());
     journal.start(recorder.clone())?;

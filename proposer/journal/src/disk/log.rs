@@ -21,11 +21,10 @@ use crate::disk::reserve::is_full;
 use crate::disk::scan::{self, LogFile};
 use crate::disk::state_dir::{StateDir, check_name};
 use proposer::internal::cipher::{Cipher, SEAL_BYTES};
-use proposer::internal::erased::Proposal;
 use proposer::internal::files::remove_if_found;
 use proposer::internal::files::{FileResult as _, Operation, is_out_of_descriptors};
 use proposer::internal::files::{flush_data, flush_file};
-use proposer::{LogPosition, StartError, Term, Version};
+use proposer::{LogPosition, Proposal, StartError, Term, Version};
 
 /// The log writes zeros at least this many bytes ahead, up to a multiple of this. So only about one in a hundred small flushes
 /// has to do it.

@@ -2,6 +2,7 @@
 
 use proposer::CompactionLimit;
 use proposer::internal::limits::{MEMORY_BYTES_MAX, MEMORY_ENTRIES_MAX, PAYLOAD_BYTES_MAX};
+use proposer::kit::Admission;
 
 use crate::disk::record;
 
@@ -85,13 +86,12 @@ impl JournalOptions {
         self
     }
 
-    /// Returns the maximum size of a payload in bytes. Never exceeds the limit of the file format, above which a record counts as
-    /// damaged.
-    pub(crate) fn payload_limit(&self, begins_epoch: bool) -> usize {
-        if begins_epoch {
-            record::PAYLOAD_BYTES_MAX
-        } else {
-            self.payload_bytes_max.min(record::PAYLOAD_BYTES_MAX)
+    /// Returns the limits of a proposal. The size never exceeds the limit of the file format, above which a record counts as damaged.
+    pub(crate) fn admission(&self) -> Admission {
+        Admission {
+            format_bytes_max: record::PAYLOAD_BYTES_MAX,
+            // The channel to the writing thread limits the queue, because it also carries other commands.
+            ..Admission::new(self.payload_bytes_max)
         }
     }
 
@@ -108,10 +108,9 @@ mod tests {
     #[test]
     fn payloads_never_exceed_the_limit_of_the_file_format() {
         let mut options = JournalOptions::default();
-        assert_eq!(options.payload_limit(false), PAYLOAD_BYTES_MAX);
+        assert_eq!(options.admission().payload_limit(), PAYLOAD_BYTES_MAX);
         options.payload_bytes_max = usize::MAX;
-        for begins_epoch in [false, true] {
-            assert_eq!(options.payload_limit(begins_epoch), 1 << 30);
-        }
+        assert_eq!(options.admission().payload_limit(), 1 << 30);
+        assert_eq!(options.admission().format_bytes_max, 1 << 30);
     }
 }

@@ -73,10 +73,7 @@ pub(crate) struct Restored {
 /// Restores the newest intact checkpoint.
 ///
 /// An older one exists only if the node crashed while replacing it. The log then still reaches back to it.
-pub(crate) fn restore_newest<T>(
-    vault: &Vault,
-    replica: &dyn Replica<T>,
-) -> Result<Restored, StartError> {
+pub(crate) fn restore_newest(vault: &Vault, replica: &dyn Replica) -> Result<Restored, StartError> {
     let dir = vault.dir();
     let mut damaged = None;
     for (version, path) in list(dir).map_err(failed(dir))?.into_iter().rev() {

@@ -14,9 +14,8 @@ use std::sync::atomic::Ordering;
 
 use crate::journal::JournalState;
 use crate::journal::commands::{Group, panicked};
-use proposer::internal::erased::{Proposal, Replica};
 use proposer::internal::lock;
-use proposer::{AbortReason, Applied, Change, Outcome, ProposalId, Term};
+use proposer::{AbortReason, Change, Outcome, ProposalId, Replica, Term};
 
 /// What to tell the replica.
 pub(super) enum ApplierCommand {
@@ -31,7 +30,7 @@ pub(super) enum ApplierCommand {
 }
 
 /// Ends the replica if the writer has failed, or a call of the replica has.
-pub(super) fn end(shared: &JournalState, replica: &Replica, failure: Option<String>) {
+pub(super) fn end(shared: &JournalState, replica: &dyn Replica, failure: Option<String>) {
     // Waits for a caller that is still applying its transaction.
     let applied = lock(&shared.applying).clone();
     if let Some(failure) = applied.err().or(failure) {
@@ -45,7 +44,7 @@ pub(super) fn end(shared: &JournalState, replica: &Replica, failure: Option<Stri
 /// Performs a command, unless an earlier one has failed. `applying` is the content of [`JournalState::applying`].
 pub(super) fn perform(
     shared: &JournalState,
-    replica: &Replica,
+    replica: &dyn Replica,
     applying: &mut Result<(), String>,
     command: ApplierCommand,
 ) {
@@ -79,36 +78,29 @@ pub(super) fn perform(
     }
 }
 
-fn apply(shared: &JournalState, replica: &Replica, mut group: Group) -> Result<(), String> {
+fn apply(shared: &JournalState, replica: &dyn Replica, mut group: Group) -> Result<(), String> {
     let mut applying = None;
     // What the last `push` evicted. Drop it only after the new transaction was applied.
     let mut evicted = None;
     let mut proposals = iter::from_fn(|| {
         let (proposal, size) = group.pop_front()?;
-        let Proposal { id, epoch, .. } = proposal;
-        applying = Some(id);
-        let change = Change {
-            version: id.version,
-            epoch,
-            payload: proposal.payload.clone(),
-        };
+        applying = Some(proposal.id);
         let size = size.max(proposal.payload.kept_len());
-        drop(evicted.replace(shared.history.push(change, size)));
+        drop(evicted.replace(shared.history.push(Change::of(&proposal), size)));
         Some(proposal)
     });
     let applied = replica.apply_group(&mut proposals);
-    match (applied, applying) {
-        (Applied::Accepted, _) if group.is_empty() => Ok(()),
-        (Applied::Skipped, Some(id)) => Err(format!("the replica skipped transaction {id}")),
-        (Applied::Diverged(what), Some(id)) => {
-            Err(format!("the replica refused transaction {id}: {what}"))
-        }
-        _ => Err("the replica applied only a part of a group".to_owned()),
+    if let Some(id) = applying {
+        applied.require_accepted(id)?;
     }
+    if !group.is_empty() {
+        return Err("the replica applied only a part of a group".to_owned());
+    }
+    Ok(())
 }
 
 /// Reports dropped transactions to the replica.
-fn drop_all(replica: &Replica, ids: &[ProposalId], reason: &AbortReason) {
+fn drop_all(replica: &dyn Replica, ids: &[ProposalId], reason: &AbortReason) {
     let attempt = |id: &ProposalId| (id.term, id.incarnation);
     // One call per attempt, because `settle` also covers later proposals of the attempt.
     for dropped in ids.chunk_by(|one, next| attempt(one) == attempt(next)) {

@@ -12,9 +12,8 @@ use crate::disk::{saved, scan};
 use crate::journal::JournalStats;
 use crate::journal::salvage::salvage;
 use proposer::internal::backup;
-use proposer::internal::erased::{Decode, Proposal, Replica};
 use proposer::internal::lock;
-use proposer::{Applied, LogPosition, ProposalId, StartError, Version};
+use proposer::{Applied, LogPosition, Proposal, ProposalId, Replica, StartError, Version};
 
 /// The data with which a new journal begins.
 pub(super) enum Source {
@@ -28,8 +27,7 @@ pub(super) enum Source {
 pub(super) fn bootstrap(
     state_dir: &StateDir,
     source: &Mutex<Source>,
-    replica: &Replica,
-    decode: Decode,
+    replica: &dyn Replica,
 ) -> Result<JournalStats, StartError> {
     let (dir, vault) = (state_dir.path(), &state_dir.vault);
     if !scan::files(state_dir.log_path())?.is_empty()
@@ -43,7 +41,7 @@ pub(super) fn bootstrap(
     }
     let key = vault.key();
     let state = match &mut *lock(source) {
-        Source::Path(dir) if dir.is_dir() => return from_journal(vault, dir, replica, decode),
+        Source::Path(dir) if dir.is_dir() => return from_journal(vault, dir, replica),
         Source::Path(file) => backup::first_state(file, key.as_ref(), replica)?,
         Source::Stream(name, from) => {
             let read = backup::read(&mut BufReader::new(from), key.as_ref(), |saved| {
@@ -63,8 +61,7 @@ pub(super) fn bootstrap(
 fn from_journal(
     vault: &Vault,
     source: &Path,
-    replica: &Replica,
-    decode: Decode,
+    replica: &dyn Replica,
 ) -> Result<JournalStats, StartError> {
     let refused = |what: &str| StartError::Incomplete {
         path: source.display().to_string(),
@@ -72,7 +69,7 @@ fn from_journal(
     };
     expect_journal(source)?;
     let damaged = StateDir::read_only(Vault::open(source, vault.key().as_ref(), &[])?)?;
-    let newest = salvage(&damaged, replica, decode, None)?.newest;
+    let newest = salvage(&damaged, replica, None)?.newest;
     let reached = replica.log_position();
     if reached.version == Version::ZERO {
         return Err(refused(
@@ -96,7 +93,7 @@ fn from_journal(
 }
 
 /// Returns the first transaction of a new epoch. Its version also leaps above `newest`, because the lost versions may include a leap.
-fn new_epoch(replica: &Replica, last: LogPosition, newest: Version) -> Option<Proposal> {
+fn new_epoch(replica: &dyn Replica, last: LogPosition, newest: Version) -> Option<Proposal> {
     let first = replica.new_epoch_after(LogPosition {
         version: newest,
         ..last

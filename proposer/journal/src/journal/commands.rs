@@ -6,8 +6,7 @@ use std::io;
 
 use crossbeam_channel::Sender;
 
-use proposer::LogPosition;
-use proposer::internal::erased::Proposal;
+use proposer::{LogPosition, Proposal};
 
 /// A command for the writing thread. The thread ends when all senders are dropped.
 pub(super) enum Command {

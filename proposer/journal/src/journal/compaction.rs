@@ -6,7 +6,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
@@ -14,15 +14,14 @@ use crate::disk::reserve::Reserve;
 use crate::disk::saved;
 use crate::journal::JournalState;
 use crate::journal::commands::panicked;
-use proposer::internal::DiskBudget;
-use proposer::internal::erased::Replica;
 use proposer::internal::lock;
-use proposer::{LogPosition, Version};
+use proposer::kit::{Checkpointer, DiskBudget};
+use proposer::{LogPosition, Replica, Version};
 
 /// Decides when to save the state, and notifies the callers that wait for it.
 pub(super) struct Compaction {
     pub(super) shared: Arc<JournalState>,
-    pub(super) replica: Arc<Replica>,
+    pub(super) replica: Arc<dyn Replica>,
     pub(super) reserve: Arc<Reserve>,
     pub(super) budget: DiskBudget,
     /// Number of bytes written since the last save began.
@@ -31,17 +30,12 @@ pub(super) struct Compaction {
     pub(super) earlier_bytes: u64,
     /// The size of the log files that end before the newest checkpoint, in bytes.
     pub(super) kept_bytes: u64,
-    /// If the last save failed: when it did, and the pause before the next attempt.
-    pub(super) retry: Option<(Instant, Duration)>,
     /// The size of the newest checkpoint in bytes.
     pub(super) state_bytes: u64,
     /// The version at the last attempt to save the state.
     pub(super) attempted: Version,
     pub(super) saving: Option<Saving>,
-    /// Callers that wait for the save in progress.
-    pub(super) waiters: Vec<Sender<io::Result<LogPosition>>>,
-    /// Callers that wait for the next save.
-    pub(super) next_waiters: Vec<Sender<io::Result<LogPosition>>>,
+    pub(super) schedule: Checkpointer<Sender<io::Result<LogPosition>>>,
 }
 
 /// A save in progress.
@@ -88,19 +82,13 @@ impl Compaction {
     pub(super) fn is_due(&self, reached: Version) -> bool {
         let entries = reached.get().saturating_sub(self.attempted.get());
         let limit = self.shared.options.compact_after_entries;
-        let is_due = self.budget.is_save_due(entries, self.bytes, limit) || self.is_retry_due();
-        self.saving.is_none() && (is_due || !self.next_waiters.is_empty()) && self.shared.is_open()
-    }
-
-    /// Whether to retry a failed save now.
-    pub(super) fn is_retry_due(&self) -> bool {
-        self.retry
-            .is_some_and(|(failed, pause)| failed.elapsed() >= pause)
+        let is_log_long = self.budget.is_save_due(entries, self.bytes, limit);
+        self.schedule.is_due(is_log_long, Instant::now()) && self.shared.is_open()
     }
 
     /// Whether the last save has replaced the log up to `reached`, so that another one would free nothing.
     pub(super) fn covers(&self, reached: Version) -> bool {
-        self.retry.is_none() && reached <= self.attempted.min(lock(&self.shared.stats).saved)
+        !self.schedule.has_failed() && reached <= self.attempted.min(lock(&self.shared.stats).saved)
     }
 
     /// Returns the most that the state can have grown since it was saved, in bytes.
@@ -124,7 +112,7 @@ impl Compaction {
         self.budget.begin_save(self.bytes);
         self.earlier_bytes += std::mem::take(&mut self.bytes);
         self.attempted = reached;
-        self.waiters.append(&mut self.next_waiters);
+        self.schedule.begin();
         let (shared, replica) = (Arc::clone(&self.shared), Arc::clone(&self.replica));
         let (reserve, mut budget) = (Arc::clone(&self.reserve), self.budget);
         let (report, result) = bounded(1);
@@ -176,12 +164,10 @@ impl Compaction {
 
     /// Records the result of a save, and notifies its waiters.
     fn record(&mut self, result: &io::Result<LogPosition>) {
-        if result.is_ok() {
-            self.retry = None;
-        } else {
-            let pause = DiskBudget::retry_pause(self.retry.map(|(_, pause)| pause));
-            self.retry = Some((Instant::now(), pause));
-        }
+        let waiters = match result {
+            Ok(_) => self.schedule.succeed(),
+            Err(_) => self.schedule.fail(Instant::now()),
+        };
         let mut stats = lock(&self.shared.log_stats);
         let before = stats.checkpoint_error.take();
         stats.record_checkpoint(result.as_ref().err());
@@ -194,7 +180,7 @@ impl Compaction {
         if let Some(why) = news {
             tracing::warn!("cannot save the state, so the log keeps growing; retrying: {why}");
         }
-        for waiter in self.waiters.drain(..) {
+        for waiter in waiters {
             let result = match result {
                 Ok(position) => Ok(*position),
                 Err(error) => Err(io::Error::new(error.kind(), error.to_string())),
@@ -205,7 +191,7 @@ impl Compaction {
 }
 
 /// Saves the state, and removes the previous one. Returns the position of the new state, and its size in bytes.
-fn replace_state(shared: &JournalState, replica: &Replica) -> io::Result<(LogPosition, u64)> {
+fn replace_state(shared: &JournalState, replica: &dyn Replica) -> io::Result<(LogPosition, u64)> {
     let state_dir = &shared.state_dir;
     state_dir.check()?;
     let position = saved::write(&state_dir.vault, |out| replica.save(out)).inspect_err(|_| {

@@ -8,21 +8,21 @@ use crate::disk::files::len_if_found;
 use crate::disk::record::Kind;
 use crate::disk::scan::{Item, LogFile, Scan};
 use crate::disk::vault::Vault;
-use proposer::internal::erased::{AnyPayload, Decode};
 use proposer::internal::lock;
+use proposer::kit::WeakReplica;
 use proposer::{Change, HistoryError, StartError, Version};
 use proposer::{Evicted, Tail};
 
 pub(super) struct History(Mutex<Inner>);
 
 struct Inner {
-    tail: Tail<AnyPayload>,
+    tail: Tail,
     /// The log files, oldest first, each with the version before its first entry.
     files: VecDeque<(Version, LogFile)>,
 }
 
 impl History {
-    pub(super) fn new(tail: Tail<AnyPayload>) -> Self {
+    pub(super) fn new(tail: Tail) -> Self {
         Self(Mutex::new(Inner {
             tail,
             files: VecDeque::new(),
@@ -30,13 +30,13 @@ impl History {
     }
 
     /// Replaces the content with what recovery found.
-    pub(super) fn reset(&self, tail: Tail<AnyPayload>, files: Vec<(Version, LogFile)>) {
+    pub(super) fn reset(&self, tail: Tail, files: Vec<(Version, LogFile)>) {
         let files = files.into();
         *lock(&self.0) = Inner { tail, files };
     }
 
     /// Adds a transaction, and returns those that it evicts from memory.
-    pub(super) fn push(&self, change: Change<AnyPayload>, size: usize) -> Evicted<AnyPayload> {
+    pub(super) fn push(&self, change: Change, size: usize) -> Evicted {
         lock(&self.0).tail.push(change, size)
     }
 
@@ -67,8 +67,8 @@ impl History {
         after: Version,
         through: Version,
         bytes: usize,
-        decode: Decode,
-    ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+        replica: &WeakReplica,
+    ) -> Result<Vec<Change>, HistoryError> {
         let _names = vault.pin_names();
         let (compacted, files) = {
             let inner = lock(&self.0);
@@ -106,7 +106,7 @@ impl History {
                 _ => Scan::open(vault, &file.path, *before).map_err(|error| unreadable(&error)),
             }
         });
-        read(scans, after.next(), through, bytes, decode, compacted)
+        read(scans, after.next(), through, bytes, replica, compacted)
     }
 }
 
@@ -119,9 +119,9 @@ fn read(
     first: Version,
     through: Version,
     bytes: usize,
-    decode: Decode,
+    replica: &WeakReplica,
     compacted: impl Fn(Version) -> HistoryError,
-) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+) -> Result<Vec<Change>, HistoryError> {
     let mut changes = Vec::new();
     let mut left = bytes;
     let mut last = Version::ZERO;
@@ -145,7 +145,9 @@ fn read(
                 // The versions before it may belong to a history that was lost.
                 return Err(compacted(version));
             }
-            let payload = decode(&record.payload).map_err(|_| compacted(version))?;
+            let payload = replica
+                .decode(&record.payload)
+                .map_err(|_| compacted(version))?;
             changes.push(Change {
                 version,
                 epoch: record.position.epoch,

@@ -5,9 +5,9 @@ mod bootstrap;
 pub(crate) mod commands;
 pub(crate) mod compaction;
 mod history;
+mod open;
 pub(crate) mod recover;
 pub(crate) mod salvage;
-mod typed;
 mod unapplied;
 mod writer;
 
@@ -15,7 +15,7 @@ use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
-use std::{io, thread};
+use std::{fmt, io, thread};
 
 use crossbeam_channel::{Sender, TrySendError, bounded};
 
@@ -35,23 +35,37 @@ use crate::journal::history::History;
 use crate::journal::recover::{Recovered, recover};
 use crate::journal::writer::{SharedWriter, Writer, caller};
 use crate::running_time::RunningTime;
-use proposer::Key;
-use proposer::Tail;
-use proposer::internal::CallingThread;
-use proposer::internal::DiskBudget;
-use proposer::internal::erased::{AnyPayload, Decode, Proposal, Rejected, Replica};
+use proposer::internal::files::system_error;
 use proposer::internal::lock;
 use proposer::internal::threads::{self, Joinable};
+use proposer::kit::{CallingThread, Checkpointer, DiskBudget, WeakReplica};
 use proposer::process::Process;
 use proposer::{
-    AbortReason, Change, FLUSH_OVERDUE_AFTER, HistoryError, Incarnation, LogPosition, LogStats,
-    StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, FLUSH_OVERDUE_AFTER, HistoryError, Incarnation,
+    Key, Limits, LogHealth, LogPosition, LogStats, Proposal, Proposer, Rejected, Replica,
+    StartError, Tail, Term, Version,
 };
 
-pub use typed::Journal;
-
-/// A [`Journal`] for payloads of any type.
-struct AnyJournal {
+/// A write-ahead log in a directory, for a single node, which is always the leader.
+///
+/// ```
+/// # use proposer_journal::{Journal, JournalOptions};
+/// # let dir = tempfile::tempdir()?;
+/// // Pass the journal to `Store::new`, which replays the log.
+/// let journal = Journal::open_or_create(&dir, JournalOptions::default())?;
+/// assert!(Journal::open_or_create(&dir, JournalOptions::default()).is_err()); // The directory is locked.
+/// # Ok::<_, Box<dyn std::error::Error>>(())
+/// ```
+///
+/// Each transaction is on disk before it is applied. Transactions that queue up while the disk is busy share the next `fsync` (group
+/// commit). A background thread writes checkpoints so that the log can be compacted. `docs/journal.md` in the
+/// repository describes crash recovery and disk use.
+///
+/// Only one process can use a directory at a time. Dropping a journal stops it.
+///
+/// The start opens the log, which then belongs to that process. In a forked child, all calls fail, and stopping or dropping the journal
+/// touches no file. So a daemon forks first, and then opens the journal and its store.
+pub struct Journal {
     shared: Arc<JournalState>,
     writer: Arc<SharedWriter>,
     thread: Mutex<Option<Arc<Joinable>>>,
@@ -87,14 +101,15 @@ pub struct JournalStats {
     pub save_error: Option<String>,
     /// Why the journal has failed, if it has. It accepts no more proposals until it is started again.
     pub failure: Option<String>,
-    /// How long the journal has been waiting for its disk, if the flush is [overdue](proposer::Proposer::overdue_flush).
+    /// How long the journal has been waiting for its disk, if the flush is [overdue](LogHealth::overdue_flush).
     pub overdue_flush: Option<Duration>,
 }
 
 /// State that the journal shares with its threads.
 struct JournalState {
     options: JournalOptions,
-    decode: Decode,
+    /// Decodes the history that is read from disk.
+    replica: WeakReplica,
     state_dir: StateDir,
     /// Held while a thread of the user changes the key.
     key_change: Mutex<()>,
@@ -132,17 +147,14 @@ enum Intake {
     Closed(AbortReason),
 }
 
-impl AnyJournal {
-    fn in_vault(
-        vault: Arc<Vault>,
-        options: JournalOptions,
-        decode: Decode,
-    ) -> Result<Self, StartError> {
+impl Journal {
+    #[doc(hidden)]
+    pub fn in_vault(vault: Arc<Vault>, options: JournalOptions) -> Result<Self, StartError> {
         let state_dir = StateDir::of(vault)?;
         let shared = JournalState {
             history: History::new(Tail::new(LogPosition::default(), 0, 0)),
             options,
-            decode,
+            replica: WeakReplica::default(),
             state_dir,
             key_change: Mutex::default(),
             intake: Mutex::new(Intake::New),
@@ -165,7 +177,9 @@ impl AnyJournal {
         })
     }
 
-    fn stats(&self) -> JournalStats {
+    /// Returns the journal's counters.
+    #[must_use]
+    pub fn stats(&self) -> JournalStats {
         if let Err(reason) = self.check_process() {
             return JournalStats {
                 failure: Some(reason.to_string()),
@@ -198,20 +212,37 @@ impl AnyJournal {
         (waited >= FLUSH_OVERDUE_AFTER).then_some(waited)
     }
 
-    fn compact_now(&self) -> io::Result<LogPosition> {
+    /// Saves the state, removes the part of the log that is no longer needed, and returns the position of the checkpoint.
+    ///
+    /// # Errors
+    /// If the journal is not running, or the state cannot be written. The log is then unchanged.
+    ///
+    /// # Blocking
+    /// Blocks until the state is on disk. Commits continue meanwhile.
+    pub fn compact_now(&self) -> io::Result<LogPosition> {
         self.ask(Command::Compact)
     }
 
-    fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
+    /// Changes the key, encrypts a plain directory, or with `None` decrypts it. Changing the key rewrites one small file.
+    ///
+    /// # Errors
+    /// If the journal is not running, or the disk has no room for a copy of the largest file. Call it again then. After an error or a
+    /// crash, either the old or the new key opens the directory.
+    ///
+    /// # Blocking
+    /// Blocks until all files are converted. Commits continue meanwhile.
+    pub fn set_key(&self, key: Option<&Key>) -> io::Result<()> {
         self.check_process().map_err(io::Error::other)?;
         let (state_dir, _change) = (&self.shared.state_dir, lock(&self.shared.key_change));
         if !self.shared.is_open() {
             return Err(not_running());
         }
-        state_dir.check()?;
-        state_dir.vault.set_key(key, || {
-            convert(state_dir, self.ask(Command::Rotate)?, |_, _| ())
-        })
+        state_dir.check().map_err(system_error)?;
+        let convert_files = || convert(state_dir, self.ask(Command::Rotate)?, |_, _| ());
+        state_dir
+            .vault
+            .set_key(key, convert_files)
+            .map_err(system_error)
     }
 
     /// Sends a command to the writing thread, and waits for the answer.
@@ -224,33 +255,16 @@ impl AnyJournal {
         answer.recv().map_err(|_| not_running())?
     }
 
-    /// Uses another thread, because the caller may have a smaller stack than the writer of the objects had.
-    fn start(&self, replica: Arc<Replica>) -> Result<(), StartError> {
-        let (state_dir, own) = (
-            &self.shared.state_dir,
-            self.process.get_or_init(Process::current),
-        );
-        own.check_start(state_dir.path().display())?;
-        thread::scope(|scope| {
-            let thread =
-                threads::builder("journal-start").spawn_scoped(scope, || self.start_here(replica));
-            let thread = thread
-                .map_err(threads::not_started)
-                .map_err(failed(state_dir.path()))?;
-            thread.join().unwrap_or_else(|panic| resume_unwind(panic))
-        })
-    }
-
-    fn start_here(&self, replica: Arc<Replica>) -> Result<(), StartError> {
+    fn start_here(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         let mut thread = lock(&self.thread);
         let shared = &self.shared;
         if !matches!(*lock(&shared.intake), Intake::New) {
             return Err(StartError::Started);
         }
-        let bootstrap = |source| bootstrap(&shared.state_dir, source, &*replica, shared.decode);
+        let bootstrap = |source| bootstrap(&shared.state_dir, source, &*replica);
         let bootstrapped = self.backup.as_ref().map(bootstrap).transpose()?;
         let options = &shared.options;
-        let (found, newest) = recover(&shared.state_dir, options, &*replica, shared.decode, None)?;
+        let (found, newest) = recover(&shared.state_dir, options, &*replica, None)?;
         *lock(&shared.stats) = JournalStats {
             replayed: found.replayed,
             torn_bytes: found.log.torn_bytes,
@@ -289,6 +303,7 @@ impl AnyJournal {
             let after = found.end.accepted.version;
             shared.history.add_file(after, log.file().clone());
         }
+        shared.replica.connect(&replica);
         let (sender, commands) = bounded(options.queue_limit());
         let writer = Writer {
             log,
@@ -302,12 +317,10 @@ impl AnyJournal {
                 bytes: found.unsaved_bytes,
                 kept_bytes,
                 earlier_bytes: 0,
-                retry: None,
                 state_bytes,
                 attempted: found.saved,
                 saving: None,
-                waiters: Vec::new(),
-                next_waiters: Vec::new(),
+                schedule: Checkpointer::default(),
             },
             disk_space: DiskSpace::new(reserve, &shared.state_dir, state_bytes),
             failure: None,
@@ -349,14 +362,32 @@ impl AnyJournal {
         let _ = leads.recv();
         Ok(())
     }
+}
 
-    fn propose(&self, proposal: Proposal) -> Result<(), Rejected> {
+impl Proposer for Journal {
+    /// Uses another thread, because the caller may have a smaller stack than the writer of the objects had.
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
+        let (state_dir, own) = (
+            &self.shared.state_dir,
+            self.process.get_or_init(Process::current),
+        );
+        own.check_start(state_dir.path().display())?;
+        thread::scope(|scope| {
+            let thread =
+                threads::builder("journal-start").spawn_scoped(scope, || self.start_here(replica));
+            let thread = thread
+                .map_err(threads::not_started)
+                .map_err(failed(state_dir.path()))?;
+            thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+        })
+    }
+
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
         let refused = |proposal, reason| Err(Rejected { proposal, reason });
         if let Err(reason) = self.check_process() {
             return refused(proposal, reason);
         }
         let id = proposal.id;
-        let size = proposal.payload.encoded_len();
         let options = &self.shared.options;
         let mut intake = lock(&self.shared.intake);
         let (taken, commands) = match &mut *intake {
@@ -367,36 +398,36 @@ impl AnyJournal {
             }
             // It was built on a dropped proposal. The replica is about to learn that both were dropped.
             Intake::Open { dropped, .. } if *dropped >= Some((id.term, id.incarnation)) => {
-                return Ok(());
+                return Ok(Accepted::default());
             }
             Intake::Open { is_full: true, .. } if proposal.payload.grows() => {
-                return refused(proposal, self.shared.no_space(size));
-            }
-            Intake::Open { taken, .. } if !taken.is_continued_by(proposal.id) => {
-                return refused(proposal, AbortReason::Superseded);
+                let reason = self.shared.no_space(proposal.payload.encoded_len());
+                return refused(proposal, reason);
             }
             Intake::Open {
                 taken, commands, ..
             } => (taken, commands),
         };
-        let max = options.payload_limit(proposal.is_restore_over(taken.epoch));
-        if size > max
-            && (size > options.payload_limit(true) || size - proposal.payload.exempt_len() > max)
-        {
-            return refused(proposal, AbortReason::TooLarge { size, max });
-        }
+        let size = match options.admission().check(&proposal, *taken, 0) {
+            Ok(size) => size,
+            Err(reason) => return refused(proposal, reason),
+        };
         let position = LogPosition::of(&proposal);
-        let is_head = caller::accept_offer(&self.shared);
+        let is_head = caller == Caller::Blocking && self.shared.is_idle();
         self.shared.in_flight.fetch_add(1, Ordering::Relaxed);
         if is_head {
-            *lock(&self.shared.head) = Some((proposal, size));
+            let before = lock(&self.shared.head).replace((proposal, size));
+            debug_assert!(before.is_none(), "a head counts as in flight");
             *taken = position;
-            return Ok(());
+            return Ok(Accepted {
+                joins_previous: false,
+                turn: Some(caller::turn(&self.shared, &self.writer)),
+            });
         }
         let (back, reason) = match commands.try_send(Command::Commit(proposal, size)) {
             Ok(()) => {
                 *taken = position;
-                return Ok(());
+                return Ok(Accepted::default());
             }
             Err(TrySendError::Full(back)) => {
                 let queued = options.queue_limit();
@@ -414,21 +445,49 @@ impl AnyJournal {
         refused(proposal, reason)
     }
 
-    fn first_changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-        bytes: usize,
-    ) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
         let own = self.check_process();
         own.map_err(|reason| HistoryError::Failed(reason.to_string()))?;
         self.shared.history.between(
             &self.shared.state_dir.vault,
             after,
             through,
-            bytes,
-            self.shared.decode,
+            bytes_max,
+            &self.shared.replica,
         )
+    }
+
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: Some(self.shared.options.admission().payload_limit()),
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: self.process.get().copied(),
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        // In a forked child, a thread that no longer exists may hold the locks.
+        if self.check_process().is_err() {
+            return LogHealth::default();
+        }
+        LogHealth {
+            overdue_flush: self.overdue_flush(),
+            stats: Some(lock(&self.shared.log_stats).clone()),
+        }
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.shared.state_dir.vault.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
     }
 
     fn stop(&self) {
@@ -449,13 +508,28 @@ impl AnyJournal {
     }
 }
 
-impl Drop for AnyJournal {
+impl Drop for Journal {
     fn drop(&mut self) {
         self.stop();
     }
 }
 
+impl fmt::Debug for Journal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Journal")
+            .field("dir", &self.shared.state_dir.path())
+            .field("stats", &self.stats())
+            .finish_non_exhaustive()
+    }
+}
+
 impl JournalState {
+    /// Whether a blocking caller may commit its proposal itself. Call it while the intake is locked.
+    fn is_idle(&self) -> bool {
+        self.in_flight.load(Ordering::Acquire) == 0
+            && !self.has_many_writers.load(Ordering::Relaxed)
+    }
+
     /// Continues the log with a new leadership.
     fn begin_log(&self, found: &Recovered, term: Term) -> Result<Log, StartError> {
         let mut log = Log::open(&self.state_dir, &self.options, found.end, found.log.last())?;

@@ -17,11 +17,10 @@ use crate::disk::scan::{LogFile, with_loss};
 use crate::disk::state_dir::StateDir;
 use crate::disk::survey::{finding, survey};
 use crate::journal::unapplied::{Applying, Unapplied};
-use proposer::Tail;
 use proposer::internal::SALVAGE_ADVICE;
-use proposer::internal::erased::{AnyPayload, Decode, Replica};
 use proposer::internal::threads;
 use proposer::{LogPosition, ProposalId, StartError, Term, Version};
+use proposer::{Replica, Tail};
 
 pub(super) const OF_A_MEMBER: &str =
     "a member of a cluster wrote this log, so it cannot be used by a single node";
@@ -47,10 +46,9 @@ pub(crate) struct Recovered {
 pub(crate) fn recover(
     state_dir: &StateDir,
     options: &JournalOptions,
-    replica: &Replica,
-    decode: Decode,
+    replica: &dyn Replica,
     last: Option<Version>,
-) -> Result<(Recovered, Tail<AnyPayload>), StartError> {
+) -> Result<(Recovered, Tail), StartError> {
     thread::scope(|scope| {
         // The thread starts before the state is loaded. With glibc, it would otherwise take over the heap of a loading thread, and the
         // replay could not reuse the memory of the objects that it replaces there.
@@ -92,11 +90,7 @@ pub(crate) fn recover(
         };
         drop(sender.send((log, replay)));
         // An error in an earlier entry comes first.
-        let applying = Applying {
-            replica,
-            decode,
-            options,
-        };
+        let applying = Applying { replica, options };
         let tail = applying.all(position, groups)?;
         let read = reading.join().unwrap_or_else(|panic| resume_unwind(panic));
         let (log, replay, skipped) = read.expect("a result because the thread got the log")?;

@@ -18,9 +18,10 @@ use crate::disk::state_dir::StateDir;
 use crate::disk::survey::survey;
 use crate::journal::recover::OF_A_MEMBER;
 use proposer::internal::backup;
-use proposer::internal::erased::{Decode, Proposal, Replica};
 use proposer::internal::files::if_found;
-use proposer::{Applied, Epoch, LogPosition, ProposalId, RestoreError, StartError, Version};
+use proposer::{
+    Epoch, LogPosition, Proposal, ProposalId, Replica, RestoreError, StartError, Version,
+};
 
 /// The name under which an operator adds a backup to the directory.
 const BACKUP: &str = "backup";
@@ -36,8 +37,7 @@ pub(crate) struct Salvaged {
 /// Gives the replica all that can be rebuilt, or all up to the version `last`.
 pub(crate) fn salvage(
     state_dir: &StateDir,
-    replica: &Replica,
-    decode: Decode,
+    replica: &dyn Replica,
     last: Option<Version>,
 ) -> Result<Salvaged, StartError> {
     let (vault, files) = (&state_dir.vault, LogFiles::find(state_dir)?.list());
@@ -66,8 +66,7 @@ pub(crate) fn salvage(
         match item {
             _ if last.is_some_and(|last| reached.version >= last) => Ok(false),
             Item::Record(record) if record.kind == Kind::Entry && reached.is_continued_by(id) => {
-                apply(replica, decode, id, &record)
-                    .map_err(|what| incompatible(&file.path, what))?;
+                apply(replica, id, &record).map_err(|what| incompatible(&file.path, what))?;
                 reached = position;
                 Ok(true)
             }
@@ -96,7 +95,7 @@ fn position_of(file: &LogFile, item: &Item) -> Result<LogPosition, StartError> {
 /// that still shows any. `intact` is the greatest version in an intact file.
 fn restore_backup(
     state_dir: &StateDir,
-    replica: &Replica,
+    replica: &dyn Replica,
     epochs: &BTreeSet<Epoch>,
     intact: Version,
 ) -> Result<(), StartError> {
@@ -135,15 +134,14 @@ fn restore_backup(
     }
 }
 
-fn apply(replica: &Replica, decode: Decode, id: ProposalId, record: &Record) -> Result<(), String> {
-    let payload = decode(&record.payload)
+fn apply(replica: &dyn Replica, id: ProposalId, record: &Record) -> Result<(), String> {
+    let payload = replica
+        .decode(&record.payload)
         .map_err(|error| format!("this program cannot read transaction {id}: {error}"))?;
     let epoch = record.position.epoch;
-    match replica.apply(Proposal { id, epoch, payload }) {
-        Applied::Accepted => Ok(()),
-        Applied::Skipped => Err(format!("the replica skipped transaction {id}")),
-        Applied::Diverged(what) => Err(format!("the replica refused transaction {id}: {what}")),
-    }
+    replica
+        .apply(Proposal { id, epoch, payload })
+        .require_accepted(id)
 }
 
 fn incompatible(path: &Path, what: String) -> StartError {

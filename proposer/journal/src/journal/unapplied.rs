@@ -12,10 +12,9 @@ use std::{iter, mem, thread};
 use crate::disk::options::JournalOptions;
 use crate::disk::read::Fault;
 use crate::disk::record::Record;
-use proposer::Tail;
 use proposer::internal::ahead::Ahead;
-use proposer::internal::erased::{AnyPayload, Decode, Proposal, Replica};
-use proposer::{Applied, Change, Epoch, LogPosition, ProposalId, StartError};
+use proposer::{Change, Epoch, LogPosition, ProposalId, StartError};
+use proposer::{Proposal, Replica, Tail};
 
 /// A group ends with the entry that reaches this size in bytes, or with its file.
 const GROUP_BYTES: usize = 16 << 20;
@@ -99,8 +98,7 @@ impl Unapplied {
 
 /// The side of the applying thread.
 pub(super) struct Applying<'a> {
-    pub(super) replica: &'a Replica,
-    pub(super) decode: Decode,
+    pub(super) replica: &'a dyn Replica,
     pub(super) options: &'a JournalOptions,
 }
 
@@ -110,7 +108,7 @@ impl Applying<'_> {
         &self,
         position: LogPosition,
         groups: Receiver<Group>,
-    ) -> Result<Tail<AnyPayload>, StartError> {
+    ) -> Result<Tail, StartError> {
         let (mut tail, mut groups) = (self.tail_after(position), groups.into_iter().peekable());
         while let Some(group) = groups.next() {
             let applied = self.apply(&group, self.old_entries(&group, groups.peek()), &mut tail);
@@ -122,7 +120,7 @@ impl Applying<'_> {
         Ok(tail)
     }
 
-    fn tail_after(&self, position: LogPosition) -> Tail<AnyPayload> {
+    fn tail_after(&self, position: LogPosition) -> Tail {
         Tail::new(
             position,
             self.options.memory_entries_max,
@@ -142,10 +140,10 @@ impl Applying<'_> {
             .clamp(by_bytes, group.entries.len())
     }
 
-    fn apply(&self, group: &Group, old: usize, tail: &mut Tail<AnyPayload>) -> Result<(), String> {
+    fn apply(&self, group: &Group, old: usize, tail: &mut Tail) -> Result<(), String> {
         let encoded = group.entries.iter().map(|&(id, epoch, ref place)| {
             let payload = &group.payloads[place.clone()];
-            proposer::Proposal { id, epoch, payload }
+            Proposal { id, epoch, payload }
         });
         let encoded: Vec<_> = encoded.collect();
         let (replayed, encoded) = encoded.split_at(self.replica.replay(&encoded[..old]));
@@ -155,9 +153,11 @@ impl Applying<'_> {
         if encoded.is_empty() {
             return Ok(());
         }
-        let decode = self.decode;
-        let decode = move |next: &proposer::Proposal<&[u8]>| {
-            decode(next.payload).map_err(|error| error.to_string())
+        let replica = self.replica;
+        let decode = move |next: &Proposal<&[u8]>| {
+            replica
+                .decode(next.payload)
+                .map_err(|error| error.to_string())
         };
         let (mut last, mut unreadable) = (None, None);
         let applied = thread::scope(|scope| {
@@ -170,25 +170,22 @@ impl Applying<'_> {
                 let payload = payload
                     .map_err(|cause| unreadable = Some(error(cause)))
                     .ok()?;
-                let change = Change {
-                    version: id.version,
-                    epoch,
-                    payload: payload.clone(),
-                };
-                drop(tail.push(change, next.payload.len()));
+                let proposal = Proposal { id, epoch, payload };
+                drop(tail.push(Change::of(&proposal), next.payload.len()));
                 last = Some(id);
-                Some(Proposal { id, epoch, payload })
+                Some(proposal)
             });
             self.replica.apply_group(&mut proposals.fuse())
         });
-        match (applied, last, unreadable) {
-            (Applied::Skipped, Some(id), _) => Err(format!("the replica skipped transaction {id}")),
-            (Applied::Diverged(what), Some(id), _) => {
-                Err(format!("the replica refused transaction {id}: {what}"))
-            }
-            (_, _, Some(what)) => Err(what),
-            (Applied::Accepted, ..) if last == encoded.last().map(|last| last.id) => Ok(()),
-            _ => Err("the replica applied only a part of a group".to_owned()),
+        if let Some(id) = last {
+            applied.require_accepted(id)?;
         }
+        if let Some(what) = unreadable {
+            return Err(what);
+        }
+        if last != encoded.last().map(|last| last.id) {
+            return Err("the replica applied only a part of a group".to_owned());
+        }
+        Ok(())
     }
 }

@@ -22,9 +22,8 @@ use crate::journal::JournalState;
 use crate::journal::applier::{self, ApplierCommand, perform};
 use crate::journal::commands::{Command, Group, panicked};
 use crate::journal::compaction::Compaction;
-use proposer::Term;
-use proposer::internal::erased::Replica;
 use proposer::internal::lock;
+use proposer::{Replica, Term};
 
 /// The writer, while its thread runs. Lock order: this, then [`JournalState::applying`].
 pub(super) type SharedWriter = Mutex<Option<Writer>>;
@@ -44,7 +43,7 @@ pub(super) struct Writer {
 /// Applies the group that a writer has just flushed. Unlocks the writer first, so that a caller whom this wakes finds it free.
 fn apply_unlocked(
     shared: &JournalState,
-    replica: &Replica,
+    replica: &dyn Replica,
     held: MutexGuard<'_, Option<Writer>>,
     group: Group,
 ) {
@@ -129,7 +128,7 @@ impl Writer {
     fn maintain(&mut self, next: Option<Command>) -> Result<(), String> {
         match next {
             None | Some(Command::Commit(..) | Command::Wake) => {}
-            Some(Command::Compact(reply)) => self.compaction.next_waiters.push(reply),
+            Some(Command::Compact(reply)) => self.compaction.schedule.request(reply),
             Some(Command::Rotate(reply)) => {
                 if self.log.is_outdated(&self.shared.state_dir) {
                     self.rotate()?;

@@ -45,8 +45,8 @@ use crate::disk::saved;
 use crate::disk::state_dir::StateDir;
 use proposer::Key;
 use proposer::StartError;
-use proposer::internal::DiskBudget;
 use proposer::internal::lock;
+use proposer::kit::DiskBudget;
 use proposer::process::Process;
 
 pub use crate::disk::files::{failed, io_failed, paths_in};

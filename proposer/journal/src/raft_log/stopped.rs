@@ -17,9 +17,8 @@ use crate::disk::state_dir::{StateDir, has_log};
 use crate::disk::survey::{finding, survey};
 use crate::disk::vault::Vault;
 use crate::{JournalOptions, journal};
-use proposer::internal::erased::{Decode, Replica};
 use proposer::internal::lock;
-use proposer::{Key, RestoreError, StartError, Version};
+use proposer::{Key, Replica, RestoreError, StartError, Version};
 
 /// A directory in which no log can start while this value lives.
 #[derive(Debug)]
@@ -66,12 +65,11 @@ impl StoppedDir {
     /// Like the start of a journal. The replica then has what precedes the error.
     pub fn replay_journal(
         &self,
-        replica: &Replica,
-        decode: Decode,
+        replica: &dyn Replica,
         last: Option<Version>,
     ) -> Result<Version, StartError> {
         let (found, _) =
-            journal::recover::recover(&self.0, &JournalOptions::default(), replica, decode, last)?;
+            journal::recover::recover(&self.0, &JournalOptions::default(), replica, last)?;
         Ok(found.saved)
     }
 
@@ -82,11 +80,10 @@ impl StoppedDir {
     /// If a file cannot be read, or the replica rejects its content.
     pub fn salvage_journal(
         &self,
-        replica: &Replica,
-        decode: Decode,
+        replica: &dyn Replica,
         last: Option<Version>,
     ) -> Result<Version, StartError> {
-        Ok(journal::salvage::salvage(&self.0, replica, decode, last)?.first)
+        Ok(journal::salvage::salvage(&self.0, replica, last)?.first)
     }
 
     /// Verifies the log, and finds its entries.

@@ -10,7 +10,6 @@ use super::{Entry, EntryId, EntryKind, RaftLog};
 use crate::JournalOptions;
 use crate::disk::saved;
 use crate::journal::recover::recover;
-use proposer::internal::erased::{self, Decode};
 use proposer::internal::lock;
 use proposer::{LogPosition, Replica, StartError, Term, Version};
 
@@ -19,10 +18,7 @@ impl RaftLog {
     ///
     /// # Errors
     /// If the checkpoint is damaged, or the replica rejects it.
-    pub fn restore_state<T>(
-        &self,
-        replica: &dyn Replica<T>,
-    ) -> Result<Option<LogPosition>, StartError> {
+    pub fn restore_state(&self, replica: &dyn Replica) -> Result<Option<LogPosition>, StartError> {
         let restored = saved::restore_newest(self.vault(), replica)?;
         match restored.damaged {
             Some((_, error)) => Err(error),
@@ -34,17 +30,12 @@ impl RaftLog {
     ///
     /// # Errors
     /// If a part is damaged or missing, the replica rejects one, or this node has voted.
-    pub fn replay_journal(
-        &self,
-        replica: &erased::Replica,
-        decode: Decode,
-    ) -> Result<(), StartError> {
+    pub fn replay_journal(&self, replica: &dyn Replica) -> Result<(), StartError> {
         let _no_writes = lock(&self.core.writer);
         recover(
             &self.core.state_dir,
             &JournalOptions::default(),
             replica,
-            decode,
             None,
         )
         .map(drop)

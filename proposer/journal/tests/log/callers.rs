@@ -10,18 +10,16 @@ use proposer_journal::{Journal, JournalOptions};
 
 use crate::common::{Hooked, commit, start};
 
-pub(crate) fn update(journal: &Journal<Blob>, recorder: &Recorder, payload: &Blob) -> End {
-    let mut id = None;
-    journal.commit_on_this_thread(&mut || id = Some(recorder.submit(journal, payload.clone())));
-    id.unwrap()
-        .map_or_else(End::Rejected, |id| recorder.wait(id))
+pub(crate) fn update(journal: &Journal, recorder: &Recorder, payload: &Blob) -> End {
+    let id = recorder.submit_blocking(journal, payload.clone());
+    id.map_or_else(End::Rejected, |id| recorder.wait(id))
 }
 
 /// Starts a journal that calls `hook` whenever it applies a proposal on this thread.
 fn start_hooked(
     dir: &std::path::Path,
-    hook: impl Fn(&Journal<Blob>) + Send + Sync + 'static,
-) -> (Arc<Journal<Blob>>, Arc<Recorder>) {
+    hook: impl Fn(&Journal) + Send + Sync + 'static,
+) -> (Arc<Journal>, Arc<Recorder>) {
     let journal = Arc::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap());
     let recorder = Arc::new(Recorder::new());
     let (mut replica, caller) = (Hooked::new(&recorder), thread::current().id());

@@ -12,7 +12,7 @@ use crate::common::{
     PATIENCE, RECORD, checkpoints, commit, copy, forget_end, log_files, payloads, seed, start,
 };
 use proposer::internal::SALVAGE_ADVICE;
-use proposer::testing::{Blob, Recorder};
+use proposer::testing::Recorder;
 use proposer::{HistoryError, Proposer, Release, Replica, Stamp, StartError, Version};
 use proposer_journal::{Journal, JournalOptions};
 
@@ -39,7 +39,7 @@ impl Image {
         Self::made(|_| {})
     }
 
-    fn made(then: impl FnOnce(&Journal<Blob>)) -> Self {
+    fn made(then: impl FnOnce(&Journal)) -> Self {
         let base = tempfile::tempdir().unwrap();
         let dir = base.path().join("dir");
         let (journal, recorder) = start(&dir, &options()).unwrap();
@@ -147,7 +147,7 @@ fn a_cut_log_continues() {
         let count = ENTRIES - 1 + round * 10;
         assert_eq!(recorder.payloads(), payloads(0..count));
         commit(&journal, &recorder, count..count + 10);
-        let changes = journal.changes_between(Version::ZERO, Version::new(count + 10));
+        let changes = journal.history(Version::ZERO, Version::new(count + 10), usize::MAX);
         assert_eq!(changes.unwrap().len() as u64, count + 10);
     }
 }
@@ -491,7 +491,7 @@ fn a_start_does_without_damaged_files_before_the_checkpoint_and_says_so() {
     };
     assert!(damaged.starts_with(files[0].to_str().unwrap()), "{damaged}");
     assert_eq!(*missing, format!("{}: it is missing", files[2].display()));
-    let history = journal.changes_between(Version::new(30), Version::new(ENTRIES + 3));
+    let history = journal.history(Version::new(30), Version::new(ENTRIES + 3), usize::MAX);
     assert_matches!(history, Err(HistoryError::Compacted { .. }));
     drop(journal);
     assert_eq!(log_files(dir.path()), files[3..]);
@@ -500,7 +500,7 @@ fn a_start_does_without_damaged_files_before_the_checkpoint_and_says_so() {
 #[test]
 fn a_salvage_needs_a_replica_that_begins_a_new_epoch() {
     let (image, new) = (Image::new(), tempfile::tempdir().unwrap());
-    let journal = Journal::<Blob>::open_or_create(&new, options()).unwrap();
+    let journal = Journal::open_or_create(&new, options()).unwrap();
     let started = journal
         .bootstrap_from(image.lay())
         .start(Arc::new(Recorder::new()));
@@ -515,7 +515,7 @@ fn only_a_journal_that_has_started_exists() {
     let (base, key) = (tempfile::tempdir().unwrap(), [7; 32].into());
     for dir in [base.path(), &base.path().join("missing")] {
         for opened in [
-            Journal::<Blob>::open(dir, options()),
+            Journal::open(dir, options()),
             Journal::open_encrypted(dir, options(), &key),
         ] {
             let error = opened.unwrap_err().to_string();
@@ -524,8 +524,8 @@ fn only_a_journal_that_has_started_exists() {
         }
     }
     assert_eq!(base.path().read_dir().unwrap().count(), 0);
-    drop(Journal::<Blob>::open_or_create(&base, options()).unwrap());
-    Journal::<Blob>::open(&base, options()).unwrap_err();
+    drop(Journal::open_or_create(&base, options()).unwrap());
+    Journal::open(&base, options()).unwrap_err();
     drop(start(base.path(), &options()).unwrap());
-    Journal::<Blob>::open(&base, options()).unwrap();
+    Journal::open(&base, options()).unwrap();
 }

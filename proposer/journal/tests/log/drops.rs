@@ -6,17 +6,17 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 
 use proposer::{
-    AbortReason, Applied, DecodeError, Epoch, Incarnation, LogPosition, Loopback, LoopbackOptions,
-    Outcome, Payload, Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, Term, Version,
+    AbortReason, Applied, Caller, DecodeError, Epoch, Incarnation, LogPosition, Loopback,
+    LoopbackOptions, Outcome, Payload, Peer, Proposal, ProposalId, Proposer, Replica, RestoreError,
+    Term, Version,
 };
 use proposer_journal::{Journal, JournalOptions};
 
 use crate::common::PATIENCE;
 
-type Log = Arc<dyn Proposer<Curious>>;
+type Log = Arc<dyn Proposer>;
 
 /// A payload that passes its number to a callback when it is dropped.
-#[derive(Clone)]
 struct Curious(u64, Arc<dyn Fn(u64) + Send + Sync>);
 
 impl Drop for Curious {
@@ -32,19 +32,19 @@ impl Payload for Curious {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(0);
     }
-    fn decode(_: &[u8]) -> Result<Self, DecodeError> {
-        Ok(Self(0, Arc::new(|_| ())))
-    }
 }
 
 /// A replica that accepts everything.
 #[derive(Default)]
 struct Accepting(Mutex<LogPosition>);
 
-impl Replica<Curious> for Accepting {
-    fn apply(&self, proposal: Proposal<Curious>) -> Applied {
+impl Replica for Accepting {
+    fn apply(&self, proposal: Proposal) -> Applied {
         *self.0.lock().unwrap() = LogPosition::of(&proposal);
         Applied::Accepted
+    }
+    fn decode(&self, _: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        Ok(Arc::new(Curious(0, Arc::new(|_| ()))))
     }
     fn settle(&self, _: Outcome) {}
     fn lead(&self, _: Term) {}
@@ -69,8 +69,7 @@ fn commit(
     on_drop: impl Fn(u64) + Send + Sync + 'static,
 ) -> u64 {
     let on_drop = Arc::new(on_drop);
-    log.start(Arc::clone(replica) as Arc<dyn Replica<Curious>>)
-        .unwrap();
+    log.start(Arc::clone(replica) as Arc<dyn Replica>).unwrap();
     for number in 1..=4 {
         let proposal = Proposal {
             id: ProposalId {
@@ -79,9 +78,9 @@ fn commit(
                 version: Version::new(number),
             },
             epoch: Epoch::new(1),
-            payload: Curious(number, on_drop.clone()),
+            payload: Arc::new(Curious(number, on_drop.clone())) as _,
         };
-        if log.propose(proposal).is_err() {
+        if log.propose(proposal, Caller::Other).is_err() {
             break;
         }
     }
@@ -121,13 +120,16 @@ fn dropping_an_evicted_payload_may_read_the_log() {
         let (asked, seen) = (Arc::downgrade(&log), Arc::clone(&looks));
         let on_drop = move |_| {
             if let Some(log) = asked.upgrade() {
-                assert!(log.changes_between(Version::ZERO, Version::ZERO).is_ok());
+                assert!(
+                    log.history(Version::ZERO, Version::ZERO, usize::MAX)
+                        .is_ok()
+                );
                 seen.fetch_add(1, Ordering::Relaxed);
             }
         };
         assert_eq!(commit(&log, &Arc::default(), on_drop), 4);
-        // All four after they were applied, and the copies of the first three when they were evicted.
-        assert_eq!(looks.load(Ordering::Relaxed), 7);
+        // The replica and the history share each payload. So the first three are dropped when they are evicted, and the log keeps the last.
+        assert_eq!(looks.load(Ordering::Relaxed), 3);
     });
 }
 

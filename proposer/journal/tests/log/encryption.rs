@@ -161,7 +161,7 @@ fn a_conversion_keeps_the_history_and_erases_plain_files_and_a_new_key_changes_o
     assert!(plain.read_to_end(&mut left).unwrap() > 0 && left.iter().all(|byte| *byte == 0));
     assert_eq!(
         journal
-            .changes_between(Version::ZERO, Version::new(12))
+            .history(Version::ZERO, Version::new(12), usize::MAX)
             .unwrap()
             .len(),
         12

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, CompactionLimit, DecodeError, LogPosition, Outcome, Payload, Peer,
-    Proposal, ProposalId, Proposer, Replica, RestoreError, Term,
+    AbortReason, Applied, Caller, CompactionLimit, DecodeError, LogPosition, Outcome, Payload,
+    Peer, Proposal, ProposalId, Proposer, Replica, RestoreError, Term,
 };
 use proposer_journal::internal::{Entry, EntryId, EntryKind, RaftLog};
 use proposer_journal::{Journal, JournalOptions};
@@ -23,7 +23,7 @@ use crate::callers::update;
 use crate::common::{Hooked, PATIENCE, start};
 
 /// Commits payloads that grow the state until the disk is full, and returns their number.
-fn fill(journal: &Journal<Blob>, recorder: &Recorder) -> usize {
+fn fill(journal: &Journal, recorder: &Recorder) -> usize {
     for seed in 0..1_000 {
         let payload = Blob::new(seed, 100_000);
         let reason = match update(journal, recorder, &payload) {
@@ -42,7 +42,7 @@ fn fill(journal: &Journal<Blob>, recorder: &Recorder) -> usize {
 
 /// Commits payloads that do not grow the state.
 #[track_caller]
-fn delete(journal: &Journal<Blob>, recorder: &Recorder, count: u64) {
+fn delete(journal: &Journal, recorder: &Recorder, count: u64) {
     for _ in 0..count {
         let id = recorder.submit(journal, Blob::new(0, 0)).unwrap();
         assert_eq!(recorder.wait(id), End::Applied);
@@ -60,7 +60,7 @@ fn fill_with_something_else(disk: &Path) -> PathBuf {
 }
 
 /// Starts a journal whose saves fail until the returned flag is set.
-fn start_unable_to_save(dir: &Path) -> (Journal<Blob>, Arc<Recorder>, Arc<AtomicBool>) {
+fn start_unable_to_save(dir: &Path) -> (Journal, Arc<Recorder>, Arc<AtomicBool>) {
     let (recorder, can_save) = (Arc::new(Recorder::new()), Arc::<AtomicBool>::default());
     let (mut replica, flag) = (Hooked::new(&recorder), Arc::clone(&can_save));
     replica.on_save = Box::new(move || {
@@ -316,16 +316,12 @@ impl Payload for Deletion {
         false
     }
 
-    fn shortened(&self) -> Option<Self> {
-        Some(Self(0))
+    fn shortened(&self) -> Option<Arc<dyn Payload>> {
+        Some(Arc::new(Self(0)))
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
         out.resize(out.len() + self.0, 1);
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        Ok(Self(bytes.len()))
     }
 }
 
@@ -337,11 +333,18 @@ struct Deletions {
     dropped: Mutex<Vec<Outcome>>,
 }
 
-impl Replica<Deletion> for Deletions {
-    fn apply(&self, proposal: Proposal<Deletion>) -> Applied {
+impl Replica for Deletions {
+    fn apply(&self, proposal: Proposal) -> Applied {
         *self.position.lock().unwrap() = LogPosition::of(&proposal);
-        self.applied.lock().unwrap().push(proposal.payload.0);
+        self.applied
+            .lock()
+            .unwrap()
+            .push(proposal.payload.encoded_len());
         Applied::Accepted
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        Ok(Arc::new(Deletion(bytes.len())))
     }
 
     fn settle(&self, outcome: Outcome) {
@@ -384,7 +387,7 @@ fn a_large_object_can_be_deleted_on_a_full_disk_without_a_reserve() {
         let replica = Arc::new(Deletions::default());
         let journal = Journal::open_or_create(&state, JournalOptions::default()).unwrap();
         journal
-            .start(Arc::clone(&replica) as Arc<dyn Replica<Deletion>>)
+            .start(Arc::clone(&replica) as Arc<dyn Replica>)
             .unwrap();
         (journal, replica)
     };
@@ -403,8 +406,10 @@ fn a_large_object_can_be_deleted_on_a_full_disk_without_a_reserve() {
         incarnation,
         version: version.next(),
     };
-    let payload = Deletion(300_000);
-    journal.propose(Proposal { id, epoch, payload }).unwrap();
+    let payload = Arc::new(Deletion(300_000));
+    journal
+        .propose(Proposal { id, epoch, payload }, Caller::Other)
+        .unwrap();
     journal.stop();
     assert_eq!(*replica.dropped.lock().unwrap(), []);
     assert_eq!(*replica.applied.lock().unwrap(), [300_000]);

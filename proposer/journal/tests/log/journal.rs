@@ -14,8 +14,8 @@ use crate::common::{
 };
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, CompactionLimit, Epoch, HistoryError, Proposer, Replica, StartError,
-    Version,
+    AbortReason, Applied, Caller, CompactionLimit, Epoch, HistoryError, Proposer, Replica,
+    StartError, Version,
 };
 use proposer_journal::{Journal, JournalOptions};
 
@@ -166,7 +166,7 @@ fn commits_continue_while_the_state_is_saved() {
     commit(&journal, &recorder, 100..180);
     assert_eq!(journal.stats().saved, Version::ZERO);
     let all = journal
-        .changes_between(Version::ZERO, Version::new(180))
+        .history(Version::ZERO, Version::new(180), usize::MAX)
         .unwrap();
     assert_eq!(
         all.len(),
@@ -182,7 +182,7 @@ fn commits_continue_while_the_state_is_saved() {
     assert_eq!(checkpoints(dir.path()).len(), 1);
 
     let error = journal
-        .changes_between(Version::ZERO, saved.version)
+        .history(Version::ZERO, saved.version, usize::MAX)
         .expect_err("compacted");
     let HistoryError::Compacted {
         oldest, current, ..
@@ -194,14 +194,17 @@ fn commits_continue_while_the_state_is_saved() {
     assert!((100..=130).contains(&oldest.get()), "{oldest}");
     for after in [oldest.get(), 140, 175] {
         let changes = journal
-            .changes_between(Version::new(after), current)
+            .history(Version::new(after), current, usize::MAX)
             .unwrap();
-        let read: Vec<_> = changes.into_iter().map(|change| change.payload).collect();
+        let read: Vec<_> = changes
+            .into_iter()
+            .map(|change| Blob::of(&*change.payload))
+            .collect();
         assert_eq!(read, payloads(after..180), "after {after}");
     }
     assert!(
         journal
-            .changes_between(oldest.previous().unwrap(), current)
+            .history(oldest.previous().unwrap(), current, usize::MAX)
             .is_err()
     );
 
@@ -217,7 +220,9 @@ fn commits_continue_while_the_state_is_saved() {
         10,
         "the rest is in the checkpoint"
     );
-    let changes = journal.changes_between(oldest, Version::new(190)).unwrap();
+    let changes = journal
+        .history(oldest, Version::new(190), usize::MAX)
+        .unwrap();
     assert_eq!(
         changes.len() as u64,
         190 - oldest.get(),
@@ -238,8 +243,11 @@ fn history_on_disk_can_be_read_in_parts() {
     commit(&journal, &recorder, 0..40);
     let read = |after, bytes| {
         let (after, through) = (Version::new(after), Version::new(38));
-        let first = journal.first_changes_between(after, through, bytes);
-        first.unwrap().into_iter().map(|change| change.payload)
+        let first = journal.history(after, through, bytes);
+        first
+            .unwrap()
+            .into_iter()
+            .map(|change| Blob::of(&*change.payload))
     };
     for (bytes, entries) in [
         (1, 1),
@@ -296,11 +304,11 @@ fn the_log_continues_if_the_state_cannot_be_saved() {
     let error = journal.compact_now().unwrap_err();
     assert_eq!(error.to_string(), "the disk is full of something else");
     assert_eq!(journal.stats().save_error, Some(error.to_string()));
-    let before = journal.log_stats().unwrap();
+    let before = journal.health().stats.unwrap();
     assert_eq!(before.checkpoint_error, Some(error.to_string()));
     assert!(before.failed_checkpoints > 0 && before.last_checkpoint.is_none());
     commit(&journal, &recorder, 10..20);
-    assert!(journal.log_stats().unwrap().bytes > before.bytes);
+    assert!(journal.health().stats.unwrap().bytes > before.bytes);
     drop(journal);
     let (_journal, recorder) = start(dir.path(), &options()).unwrap();
     assert_eq!(recorder.payloads(), payloads(0..20));
@@ -370,9 +378,9 @@ fn a_replica_that_diverges_ends_the_log() {
     let proposal = proposer::Proposal {
         id: fifth,
         epoch: Epoch::new(1),
-        payload: Blob::new(5, 10),
+        payload: Blob::new(5, 10).into(),
     };
-    let reason = journal.propose(proposal).unwrap_err().reason;
+    let reason = journal.propose(proposal, Caller::Other).unwrap_err().reason;
     let what = "the replica refused transaction 5 (term 1.0): no such name";
     assert_eq!(reason, AbortReason::Failed(what.to_owned()));
     drop(journal);
@@ -400,7 +408,7 @@ fn child_with_limited_file_size() {
     let recorder = Arc::new(Recorder::new());
     let journal = Journal::open_or_create(dir, options()).unwrap();
     journal
-        .start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
+        .start(Arc::clone(&recorder) as Arc<dyn Replica>)
         .unwrap();
     let mut last = None;
     for seed in 0..20 {

@@ -254,7 +254,7 @@ fn the_directory_stays_locked_until_all_writes_have_ended() {
     let recorder = Arc::new(Recorder::new());
     let (gate, opened) = channel::<()>();
     let opened = Mutex::new(opened);
-    let last_handle = Arc::new(Mutex::new(None::<Journal<Blob>>));
+    let last_handle = Arc::new(Mutex::new(None::<Journal>));
     let held = Arc::clone(&last_handle);
     let mut replica = Hooked::new(&recorder);
     replica.on_apply = Box::new(move |id| {
@@ -295,7 +295,7 @@ fn the_directory_stays_locked_until_all_writes_have_ended() {
     }
     let recorder = Arc::new(Recorder::new());
     journal
-        .start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
+        .start(Arc::clone(&recorder) as Arc<dyn Replica>)
         .unwrap();
     assert_eq!(
         recorder.payloads(),

@@ -7,7 +7,7 @@ use proposer::internal::backup;
 use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::{Blob, End, Random, Recorder, for_each_seed};
 use proposer::{
-    CompactionLimit, Epoch, Key, Proposer as _, Replica as _, StartError, Term, Version,
+    Caller, CompactionLimit, Epoch, Key, Proposer as _, Replica as _, StartError, Term, Version,
 };
 use proposer_journal::internal::{Entry, EntryId, EntryKind, RaftLog, Vault};
 use proposer_journal::{Journal, JournalOptions};
@@ -128,7 +128,7 @@ fn change_key<C: Clone>(run: &mut Run<Promised<C>>, set: impl FnOnce(Option<&Key
 
 type JournalRun = Run<Promised<Vec<Blob>>>;
 
-fn start_journal(run: &mut JournalRun) -> (Journal<Blob>, Arc<Recorder>) {
+fn start_journal(run: &mut JournalRun) -> (Journal, Arc<Recorder>) {
     let recorder = Arc::new(Recorder::new());
     let journal = open(run, |vault, options| {
         let journal = Journal::in_vault(vault, options).unwrap();
@@ -173,19 +173,18 @@ fn run_journal(run: &mut JournalRun) {
                     }
                 });
                 let mut last = None;
-                let mut submit = || {
-                    for payload in &group {
-                        last = Some(
-                            recorder
-                                .submit_in(&journal, epoch, payload.clone())
-                                .unwrap(),
-                        );
-                    }
+                let caller = match group.len() {
+                    1 => Caller::Blocking,
+                    _ => Caller::Other,
                 };
-                if group.len() == 1 {
-                    journal.commit_on_this_thread(&mut submit);
-                } else {
-                    submit();
+                for payload in &group {
+                    let (id, turn) = recorder
+                        .submit_as(&journal, caller, epoch, payload.clone())
+                        .unwrap();
+                    if let Some(turn) = turn {
+                        turn.run();
+                    }
+                    last = Some(id);
                 }
                 assert_eq!(recorder.wait(last.unwrap()), End::Applied);
                 run.promise(Promised::acknowledge);

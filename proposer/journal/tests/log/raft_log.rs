@@ -354,7 +354,7 @@ fn a_member_continues_the_log_of_a_single_node() {
             .eq(expected.iter().map(AsRef::as_ref))
     );
     let restored = Recorder::new();
-    let position = log.restore_state(&restored as &dyn Replica<_>).unwrap();
+    let position = log.restore_state(&restored as &dyn Replica).unwrap();
     assert_eq!(position.unwrap().version.get(), 30);
     assert_eq!(restored.payloads(), payloads(0..30));
 

@@ -20,7 +20,7 @@ fn gate() -> (Sender<()>, impl Fn() -> io::Result<()> + Send + Sync) {
     (open, pass)
 }
 
-fn start(dir: &Path, options: JournalOptions, replica: Hooked) -> Journal<Blob> {
+fn start(dir: &Path, options: JournalOptions, replica: Hooked) -> Journal {
     let journal = Journal::open_or_create(dir, options).unwrap();
     journal.start(Arc::new(replica)).unwrap();
     journal
@@ -68,7 +68,7 @@ fn no_commit_waits_for_a_save_that_follows_another_at_once() {
         apply.send(()).unwrap();
         commit(&journal, &recorder, 0..4);
         let last = Version::new(round * 10 + 11);
-        let read = journal.changes_between(last.previous().unwrap(), last);
+        let read = journal.history(last.previous().unwrap(), last, usize::MAX);
         assert_eq!(read.unwrap().len(), 1);
     }
     recorder.assert_kept();

@@ -7,7 +7,7 @@ use std::time::Instant;
 use futures_util::StreamExt as _;
 use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesOrdered;
-use proposer::internal::erased::Proposal;
+use proposer::Proposal;
 use tokio::time::timeout_at;
 
 use crate::connection::{Answer, Connection, Session, Statement, notice_closed, statement};

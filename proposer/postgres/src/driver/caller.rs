@@ -1,11 +1,11 @@
 //! Lets a blocking caller append and apply its own proposal while the driver's thread sleeps. That saves two hand-offs between threads.
 //!
-//! `propose` wakes nobody for such a proposal. The caller then carries out the state's actions until its group is applied, or an append does
-//! not commit. It leaves everything else to the thread.
+//! `propose` wakes nobody for such a proposal. The caller's [`Turn`] then carries out the state's actions until its group is applied, or an
+//! append does not commit. It leaves everything else to the thread.
 
-use std::cell::Cell;
+use std::sync::Arc;
 
-use proposer::ProposalId;
+use proposer::{ProposalId, Turn};
 use tokio::runtime::Handle;
 
 use super::{Driver, Seat, guarded};
@@ -13,65 +13,54 @@ use crate::error::Result;
 use crate::shared::{Shared, lock};
 use crate::state::{Action, Call};
 
-#[derive(Clone, Copy)]
-enum Offer {
-    None,
-    /// For the instance with this ID.
-    Open(i64),
-    Accepted(ProposalId),
+/// Whether this thread may wait for the database. A thread within one runtime cannot wait in another.
+pub(crate) fn may_block() -> bool {
+    Handle::try_current().is_err_and(|it| it.is_missing_context())
 }
 
-thread_local! {
-    static OFFER: Cell<Offer> = const { Cell::new(Offer::None) };
-}
-
-/// Restores the previous offer, because a transaction may commit to another store. After a panic, it passes the proposal on.
-struct Offering<'a>(&'a Shared, Offer);
-
-impl Drop for Offering<'_> {
-    fn drop(&mut self) {
-        if matches!(OFFER.replace(self.1), Offer::Accepted(_)) {
-            self.0.wake_driver();
+/// Returns the turn of the caller whose proposal is the next to be appended.
+pub(crate) fn turn(shared: &Arc<Shared>, seat: &Arc<Seat>, proposal: ProposalId) -> Turn {
+    let (running, dropped, seat) = (Arc::clone(shared), Arc::clone(shared), Arc::clone(seat));
+    let commit = move || {
+        if commit_oldest(&running, &seat, proposal) == Commit::LeftToDriver {
+            running.wake_driver();
         }
-    }
+    };
+    Turn::new(commit, move || dropped.wake_driver())
 }
 
-/// Whether this thread will commit the proposal, or wake the driver for it.
-pub(crate) fn accept_offer(shared: &Shared, proposal: ProposalId) -> bool {
-    let is_open = matches!(OFFER.get(), Offer::Open(instance) if instance == shared.id);
-    if is_open {
-        OFFER.set(Offer::Accepted(proposal));
-    }
-    is_open
+#[derive(PartialEq, Eq)]
+enum Commit {
+    Applied,
+    LeftToDriver,
 }
 
-/// Calls `submit`, and commits its proposal if the log is idle.
-pub(crate) fn commit(shared: &Shared, seat: &Seat, submit: &mut dyn FnMut()) {
-    // A thread within one runtime cannot wait in another.
-    if !Handle::try_current().is_err_and(|it| it.is_missing_context()) {
-        return submit();
+fn commit_oldest(shared: &Shared, seat: &Seat, proposal: ProposalId) -> Commit {
+    // The turn may have moved to another thread.
+    if !may_block() {
+        return Commit::LeftToDriver;
     }
-    let offering = Offering(shared, OFFER.replace(Offer::Open(shared.id)));
-    submit();
-    let offer = OFFER.replace(Offer::None);
-    drop(offering);
-    if let Offer::Accepted(proposal) = offer
-        && commit_oldest(shared, seat, proposal).is_none()
-    {
-        shared.wake_driver();
-    }
-}
-
-/// Returns `None` if it leaves the proposal, or a failure, to the thread.
-fn commit_oldest(shared: &Shared, seat: &Seat, proposal: ProposalId) -> Option<()> {
-    let _loan = shared.turn.borrow()?;
+    let Some(_loan) = shared.turn.borrow() else {
+        return Commit::LeftToDriver;
+    };
     let mut seat = lock(seat);
-    let driver = seat.as_mut().filter(|it| it.failure.is_none())?;
-    shared.look(|state| state.is_next(proposal)).then_some(())?;
+    let Some(driver) = seat.as_mut().filter(|it| it.failure.is_none()) else {
+        return Commit::LeftToDriver;
+    };
+    if !shared.look(|state| state.is_next(proposal)) {
+        // Other work comes first, and only the driver may do it.
+        return Commit::LeftToDriver;
+    }
     let is_applied = shared.as_own_thread(|| guarded(|| driver.commit_group()));
     shared.decide(|state, _, _| state.end_call());
-    driver.failure = is_applied.as_ref().err().cloned();
-    is_applied.ok()?.then_some(())
+    match is_applied {
+        Ok(true) => Commit::Applied,
+        Ok(false) => Commit::LeftToDriver,
+        Err(failure) => {
+            driver.failure = Some(failure);
+            Commit::LeftToDriver
+        }
+    }
 }
 
 impl Driver {

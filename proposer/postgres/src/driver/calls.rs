@@ -1,7 +1,6 @@
 //! The calls of the replica.
 
-use proposer::internal::erased::Proposal;
-use proposer::{Applied, Change, Incarnation, LogPosition, ProposalId, Term, Version};
+use proposer::{Applied, Change, Incarnation, LogPosition, Proposal, ProposalId, Term, Version};
 
 use super::Driver;
 use crate::error::{Error, Result};
@@ -105,8 +104,7 @@ impl Driver {
         } else {
             0
         };
-        let decode = |&Encoded { id, epoch, payload }| match (self.shared.payloads.decode)(payload)
-        {
+        let decode = |&Encoded { id, epoch, payload }| match self.replica.decode(payload) {
             Ok(payload) => Ok(Proposal { id, epoch, payload }),
             Err(error) => Err(Error::incompatible(format!(
                 "this instance cannot read version {} of the log: {error}. {UPGRADE}",
@@ -121,13 +119,8 @@ impl Driver {
         let mut evicted = Vec::new();
         if !self.is_starting {
             let mut history = lock(&self.shared.history);
-            for Proposal { id, epoch, payload } in &group {
-                let change = Change {
-                    version: id.version,
-                    epoch: *epoch,
-                    payload: payload.clone(),
-                };
-                evicted.push(history.push(change, payload.kept_len()));
+            for proposal in &group {
+                evicted.push(history.push(Change::of(proposal), proposal.payload.kept_len()));
             }
         }
         if group.is_empty() {

@@ -3,12 +3,11 @@
 use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use proposer::internal::DiskBudget;
-use proposer::internal::erased::Replica;
 use proposer::internal::threads;
-use proposer::{CompactionLimit, RequestError};
+use proposer::kit::{Checkpointer, DiskBudget};
+use proposer::{CompactionLimit, Replica, RequestError};
 
 use crate::checkpoint::{self, Checkpoint};
 use crate::options::PostgresOptions;
@@ -18,10 +17,8 @@ use crate::state::{Compaction, State};
 pub(super) struct Compactor {
     budget: DiskBudget,
     current: Checkpoint,
-    /// The thread, and the callers that wait for it.
-    saving: Option<(JoinHandle<io::Result<Checkpoint>>, Vec<Compaction>)>,
-    /// If the last attempt has failed: when it did, and the pause before the next one.
-    retry: Option<(Instant, Duration)>,
+    saving: Option<JoinHandle<io::Result<Checkpoint>>>,
+    schedule: Checkpointer<Compaction>,
 }
 
 impl Compactor {
@@ -30,7 +27,7 @@ impl Compactor {
             budget: DiskBudget::new(options.compaction, 0),
             current: Checkpoint::default(),
             saving: None,
-            retry: None,
+            schedule: Checkpointer::default(),
         }
     }
 
@@ -40,12 +37,12 @@ impl Compactor {
     }
 
     /// Ends a save that is complete, and begins one that is due. The replica must have applied everything up to the state's anchor.
-    pub(super) fn poll(&mut self, shared: &Arc<Shared>, replica: &Arc<Replica>) {
-        if let Some((thread, waiters)) = self.saving.take_if(|(thread, _)| thread.is_finished()) {
+    pub(super) fn poll(&mut self, shared: &Arc<Shared>, replica: &Arc<dyn Replica>) {
+        if let Some(thread) = self.saving.take_if(|thread| thread.is_finished()) {
             let saved = thread
                 .join()
                 .unwrap_or_else(|_| Err(io::Error::other("saving the state has panicked")));
-            self.record(shared, &saved, waiters);
+            self.record(shared, &saved);
         }
         if self.saving.is_some() {
             return;
@@ -59,8 +56,9 @@ impl Compactor {
             )
         });
         let Ok(term) = term.map(|it| it.get().cast_signed()) else {
-            if self.retry.take().is_some() {
+            if self.schedule.has_failed() {
                 // The checkpoints are now another instance's duty.
+                self.schedule.cancel_retry();
                 lock(&shared.log_stats).checkpoint_error = None;
             }
             for waiter in waiters {
@@ -76,18 +74,18 @@ impl Compactor {
             .observe(replica.state_bytes(), self.current.bytes);
         // An instance that has rescued its state rejoins with a later checkpoint.
         let is_awaited = rescued.is_some_and(|it| (saved.version..cursor.version).contains(&it));
-        let is_due = match self.retry {
-            Some((failed, pause)) => failed.elapsed() >= pause,
-            None => {
-                is_awaited
-                    || self
-                        .budget
-                        .is_save_due(rows, bytes, CompactionLimit::Adaptive)
-            }
-        };
-        if !is_due && waiters.is_empty() {
+        let is_log_long = self
+            .budget
+            .is_save_due(rows, bytes, CompactionLimit::Adaptive);
+        // Both stay true until a save succeeds, so they must not shorten the pause after a failure.
+        let is_wanted = (is_awaited || is_log_long) && !self.schedule.has_failed();
+        for waiter in waiters {
+            self.schedule.request(waiter);
+        }
+        if !self.schedule.is_due(is_wanted, Instant::now()) {
             return;
         }
+        self.schedule.begin();
         self.budget.begin_save(0);
         let own = Arc::clone(shared);
         let replica = Arc::clone(replica);
@@ -96,37 +94,29 @@ impl Compactor {
             checkpoint::save(&own, &*replica, term, cursor)
         });
         match thread {
-            Ok(thread) => self.saving = Some((thread, waiters)),
-            Err(error) => self.record(shared, &Err(threads::not_started(error)), waiters),
+            Ok(thread) => self.saving = Some(thread),
+            Err(error) => self.record(shared, &Err(threads::not_started(error))),
         }
     }
 
-    fn record(
-        &mut self,
-        shared: &Shared,
-        saved: &io::Result<Checkpoint>,
-        waiters: Vec<Compaction>,
-    ) {
-        match saved {
+    fn record(&mut self, shared: &Shared, saved: &io::Result<Checkpoint>) {
+        let waiters = match saved {
             Ok(checkpoint) => {
                 // Another leader may have saved a later one meanwhile.
                 if checkpoint.cursor.seq >= self.current.cursor.seq {
                     self.current = *checkpoint;
                 }
-                self.retry = None;
+                self.schedule.succeed()
             }
             Err(error) => {
-                if self.retry.is_none() {
+                if !self.schedule.has_failed() {
                     tracing::warn!(
                         "cannot save a checkpoint, so the log keeps growing; retrying: {error}"
                     );
                 }
-                self.retry = Some((
-                    Instant::now(),
-                    DiskBudget::retry_pause(self.retry.map(|(_, pause)| pause)),
-                ));
+                self.schedule.fail(Instant::now())
             }
-        }
+        };
         lock(&shared.log_stats).record_checkpoint(saved.as_ref().err());
         for waiter in waiters {
             _ = waiter.send(
@@ -140,7 +130,7 @@ impl Compactor {
 
     /// Waits for the thread, whose next statement fails after a stop.
     pub(super) fn finish(&mut self) {
-        if let Some((thread, _)) = self.saving.take() {
+        if let Some(thread) = self.saving.take() {
             _ = thread.join();
         }
     }

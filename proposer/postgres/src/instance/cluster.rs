@@ -3,6 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use proposer::kit::STATE_BYTES_MAX;
 use proposer::{
     AbortReason, Cluster, ClusterFuture, ClusterStats, Comparer, Confirmation, ForwardError,
     Handler, Instances, Quorum, RequestError, Term,
@@ -10,7 +11,6 @@ use proposer::{
 
 use super::{Instance, request_error};
 use crate::mailbox::{MESSAGE_BYTES_MAX, Message, Reply, kind};
-use crate::options::STATE_BYTES_MAX;
 use crate::shared::lock;
 
 /// As long as `compare_members` waits for the hashes of a large state.
@@ -97,6 +97,11 @@ fn set_once<H: ?Sized>(place: &mut Option<Weak<H>>, new: Weak<H>) -> bool {
 impl Cluster for Instance {
     fn leading_term(&self) -> Option<Term> {
         self.shared.look(|state| state.leading_term(Instant::now()))
+    }
+
+    /// The start loads the state.
+    fn has_state(&self) -> bool {
+        true
     }
 
     fn changed(&self) -> ClusterFuture<()> {

@@ -2,8 +2,7 @@
 
 use std::time::Instant;
 
-use proposer::internal::erased::Proposal;
-use proposer::{AbortReason, Confirmation, Outcome, Peer, Term};
+use proposer::{AbortReason, Confirmation, Outcome, Peer, Proposal, Term};
 
 use crate::tables::lost::LostRows;
 use crate::tables::row::{Cursor, Head, NewRow};

@@ -5,8 +5,9 @@
 use std::mem;
 use std::time::{Duration, Instant};
 
-use proposer::internal::erased::{Proposal, Rejected};
-use proposer::{AbortReason, Confirmation, LogPosition, Outcome, ProposalId, Term};
+use proposer::{
+    AbortReason, Confirmation, LogPosition, Outcome, Proposal, ProposalId, Rejected, Term,
+};
 
 use super::following::{Following, Victory};
 use super::pipeline::Pipeline;
@@ -303,18 +304,15 @@ impl State {
         }
     }
 
-    /// `size` is that of the payload.
     pub(crate) fn propose(
         &mut self,
         proposal: Proposal,
-        size: usize,
         effects: &mut Effects,
     ) -> Result<(), Rejected> {
         let reason = match self.open_term() {
             Ok(term) if term == proposal.id.term => {
                 let pipeline = &mut self.role.leading().pipeline;
-                effects.wakes_driver =
-                    pipeline.accept(proposal, size, self.options.payload_bytes_max)?;
+                effects.wakes_driver = pipeline.accept(proposal, self.options.payload_bytes_max)?;
                 return Ok(());
             }
             Ok(_) => NO_LEADER,

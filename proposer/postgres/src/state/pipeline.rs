@@ -4,12 +4,11 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use proposer::internal::erased::{Proposal, Rejected};
-use proposer::{AbortReason, LogPosition, ProposalId};
+use proposer::kit::Admission;
+use proposer::{LogPosition, Proposal, ProposalId, Rejected};
 
 use super::Action;
 use super::reads::Mark;
-use crate::options::STATE_BYTES_MAX;
 use crate::tables::entry::HEADER_BYTES;
 use crate::tables::row::{Cursor, NewRow, PART_BYTES};
 
@@ -79,28 +78,16 @@ impl Pipeline {
     pub(super) fn accept(
         &mut self,
         proposal: Proposal,
-        size: usize,
         payload_bytes_max: usize,
     ) -> Result<bool, Rejected> {
-        let is_restore = proposal.is_restore_over(self.tip.epoch);
-        let max = if is_restore {
-            STATE_BYTES_MAX
-        } else {
-            payload_bytes_max
+        let admission = Admission {
+            queued_max: QUEUED_MAX,
+            ..Admission::new(payload_bytes_max)
         };
-        let is_too_large = || size > STATE_BYTES_MAX || size - proposal.payload.exempt_len() > max;
-        let reason = if !self.tip.is_continued_by(proposal.id) {
-            AbortReason::Superseded
-        } else if size > max && is_too_large() {
-            AbortReason::TooLarge { size, max }
-        } else if self.queued >= QUEUED_MAX {
-            AbortReason::Overloaded {
-                queued: self.queued,
-            }
-        } else {
-            return Ok(self.push(proposal, size));
-        };
-        Err(Rejected { proposal, reason })
+        match admission.check(&proposal, self.tip, self.queued) {
+            Ok(size) => Ok(self.push(proposal, size)),
+            Err(reason) => Err(Rejected { proposal, reason }),
+        }
     }
 
     /// Adds a proposal with a payload of this size, without checks. Returns whether it begins a group.

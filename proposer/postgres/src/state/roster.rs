@@ -1,9 +1,10 @@
 //! The instances that run, who leads, and who may. All of it only times elections and informs operators; no commit depends on it.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use proposer::internal::erased::PayloadType;
-use proposer::{ClusterStats, MemberStats, Peer, Term};
+use proposer::kit::WeakReplica;
+use proposer::{ClusterStats, MemberStats, Peer, Replica, Term};
 
 use crate::options::PostgresOptions;
 use crate::tables::listing::{Heartbeat, Listing};
@@ -18,7 +19,7 @@ pub(super) struct Roster {
     own: Instance,
     others: Vec<Instance>,
     lease: Duration,
-    payloads: PayloadType,
+    replica: WeakReplica,
     /// When the heartbeat was sent that has listed them.
     listed_at: Instant,
     is_settled: bool,
@@ -30,16 +31,11 @@ pub(super) struct Roster {
 }
 
 impl Roster {
-    pub(super) fn new(
-        id: i64,
-        options: &PostgresOptions,
-        payloads: PayloadType,
-        now: Instant,
-    ) -> Self {
+    pub(super) fn new(id: i64, options: &PostgresOptions, now: Instant) -> Self {
         let said = Heartbeat {
             id,
             name: options.name.clone(),
-            formats: (payloads.formats)(),
+            formats: Vec::new(),
             reads: Vec::new(),
             is_able: true,
         };
@@ -51,7 +47,7 @@ impl Roster {
             },
             others: Vec::new(),
             lease: options.lease,
-            payloads,
+            replica: WeakReplica::default(),
             listed_at: now,
             is_settled: false,
             term: 0,
@@ -59,6 +55,11 @@ impl Roster {
             leader_formats: Vec::new(),
             elections: 0,
         }
+    }
+
+    pub(super) fn connect(&mut self, replica: &Arc<dyn Replica>) {
+        self.own.said.formats = replica.formats();
+        self.replica.connect(replica);
     }
 
     pub(super) const fn id(&self) -> i64 {
@@ -87,8 +88,7 @@ impl Roster {
         });
         self.others = others.collect();
         let is_read = |it: &&Heartbeat| {
-            it.formats != self.own.said.formats
-                && (self.payloads.check_formats)(&it.formats).is_ok()
+            it.formats != self.own.said.formats && self.replica.check_formats(&it.formats).is_ok()
         };
         let read = self.others.iter().map(|it| &it.said).filter(is_read);
         self.own.said.reads = read.map(|it| it.id).collect();

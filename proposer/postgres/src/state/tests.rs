@@ -7,9 +7,7 @@ mod repair;
 
 use std::time::Duration;
 
-use proposer::internal::erased::{self, Proposal};
-use proposer::testing::Blob;
-use proposer::{Epoch, Incarnation, Outcome, ProposalId, Version};
+use proposer::{Epoch, Incarnation, Outcome, Proposal, ProposalId, Version};
 
 use super::*;
 use crate::tables::findings::Findings;
@@ -55,7 +53,7 @@ impl Script {
     fn new(options: &PostgresOptions) -> Self {
         let now = Instant::now();
         Self {
-            state: State::new(OWN, options, PayloadType::of::<Blob>(), true, now),
+            state: State::new(OWN, options, true, now),
             now,
             effects: Effects::default(),
             head: (5, OTHER),
@@ -211,11 +209,9 @@ impl Script {
         let proposal = Proposal {
             id,
             epoch: Epoch::default(),
-            payload: erased::payload(Blob::new(0, 8)),
+            payload: Arc::new(vec![0_u8; size]) as _,
         };
-        self.state
-            .propose(proposal, size, &mut self.effects)
-            .is_ok()
+        self.state.propose(proposal, &mut self.effects).is_ok()
     }
 
     fn append(&mut self, result: Appended) {

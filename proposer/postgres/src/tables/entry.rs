@@ -1,6 +1,5 @@
 //! An entry is a group of proposals, which is committed as a whole. Each proposal is five numbers, and then its payload.
 
-use proposer::internal::erased;
 use proposer::{Epoch, Incarnation, Proposal, ProposalId, Term, Version};
 
 /// The version, the epoch, the term, the incarnation and the length of the payload, each little-endian.
@@ -9,7 +8,7 @@ pub(crate) const HEADER_BYTES: usize = 5 * 8;
 pub(crate) type Encoded<'a> = Proposal<&'a [u8]>;
 
 /// `bytes` is the size of the result.
-pub(crate) fn encode(group: &[erased::Proposal], bytes: usize) -> Vec<u8> {
+pub(crate) fn encode(group: &[Proposal], bytes: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(bytes);
     for Proposal { id, epoch, payload } in group {
         let len = payload.encoded_len() as u64;

@@ -5,7 +5,7 @@ mod site;
 
 use std::cell::Cell;
 
-use proposer::testing::{self, Blob, Replicas};
+use proposer::testing::{self, Replicas};
 use proposer::{CompactionLimit, Key};
 use proposer_postgres::{Database, Postgres};
 use proposer_testing::{Flow, Proxy};
@@ -13,7 +13,7 @@ use proposer_testing::{Flow, Proxy};
 use crate::site::{PASSWORD, Site, calm, hasty, site};
 
 /// Returns a function that creates the tables, and opens them from then on.
-fn reopening(database: Database) -> impl Fn() -> Postgres<Blob> {
+fn reopening(database: Database) -> impl Fn() -> Postgres {
     let exists = Cell::new(false);
     move || {
         if exists.replace(true) {
@@ -62,7 +62,7 @@ impl Trio {
 }
 
 impl Replicas for Trio {
-    type Log = Postgres<Blob>;
+    type Log = Postgres;
 
     fn open(&self, replica: usize) -> Self::Log {
         let url = self.site.url_at(self.proxies[replica].port()) + self.parameters;

@@ -8,8 +8,8 @@ use std::io;
 use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
-use proposer::internal::erased::{Decode, Proposal};
-use proposer::{Epoch, Incarnation, ProposalId, Term, Version};
+use proposer::kit::WeakReplica;
+use proposer::{Epoch, Incarnation, Payload, Proposal, ProposalId, Term, Version};
 
 use crate::base::large::is_large;
 use crate::base::types::{
@@ -149,7 +149,7 @@ impl EncodedPayload {
     }
 
     /// Returns the proposals in the content of a log entry, if that is a group.
-    pub(crate) fn proposals_in(bytes: &Bytes) -> Option<Vec<proposer::Proposal<Self>>> {
+    pub(crate) fn proposals_in(bytes: &Bytes) -> Option<Vec<Proposal<Self>>> {
         let (mut from, mut proposals) = (Decoder(bytes), Vec::new());
         from.byte()
             .ok()
@@ -164,6 +164,16 @@ impl EncodedPayload {
 
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.0
+    }
+}
+
+impl Payload for EncodedPayload {
+    fn encoded_len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.0);
     }
 }
 
@@ -183,14 +193,14 @@ pub(crate) fn decode_content(bytes: Bytes) -> io::Result<EntryContent> {
 }
 
 /// Reads what [`encode_group`] returns.
-pub(crate) fn decode_group(bytes: &[u8], decode: Decode) -> io::Result<Vec<Proposal>> {
+pub(crate) fn decode_group(bytes: &[u8], replica: &WeakReplica) -> io::Result<Vec<Proposal>> {
     let (mut from, mut proposals) = (Decoder(bytes), Vec::new());
     let kind = from.byte()?;
     if ![GROUP, LEAPT_GROUP].contains(&kind) {
         return Err(malformed(format!("unknown kind of log entry: {kind}")));
     }
     while !from.0.is_empty() {
-        proposals.push(from.proposal(decode)?);
+        proposals.push(from.proposal(replica)?);
     }
     Ok(proposals)
 }
@@ -303,9 +313,9 @@ impl<'a> Decoder<'a> {
         })
     }
 
-    fn proposal(&mut self, decode: Decode) -> io::Result<Proposal> {
+    fn proposal(&mut self, replica: &WeakReplica) -> io::Result<Proposal> {
         let (id, epoch, payload) = self.encoded_proposal()?;
-        let payload = decode(payload).map_err(malformed)?;
+        let payload = replica.decode(payload).map_err(malformed)?;
         Ok(Proposal { id, epoch, payload })
     }
 
@@ -338,10 +348,7 @@ fn too_short() -> io::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proposer::internal::erased::{self, PayloadType};
     use proposer::testing::Blob;
-
-    const DECODE: Decode = PayloadType::of::<Blob>().decode;
 
     #[test]
     fn numbers_keep_their_value() {
@@ -363,7 +370,7 @@ mod tests {
                 version: Version::new(version),
             },
             epoch: Epoch::new(u64::MAX),
-            payload: erased::payload(Blob::new(version, 300)),
+            payload: Blob::new(version, 300).into(),
         };
         let voters = BTreeSet::from([1, 2]);
         let addresses = [
@@ -403,7 +410,7 @@ mod tests {
         let mut request = from.append_request(&message)?;
         for entry in &mut request.entries {
             if let EntryPayload::Normal(group) = &mut entry.payload {
-                *group = group.decoded(DECODE)?;
+                *group = group.decoded(&WeakReplica::default())?;
             }
         }
         from.end().map(|()| request)
@@ -418,7 +425,7 @@ mod tests {
             panic!("the second entry has proposals");
         };
         assert_eq!(
-            erased::typed::<Blob>(&group.proposals(DECODE).unwrap()[1].payload),
+            Blob::of(&*group.proposals(&WeakReplica::default()).unwrap()[1].payload),
             Blob::new(6, 300)
         );
     }

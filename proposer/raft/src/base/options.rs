@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use proposer::CompactionLimit;
+use proposer::kit::Admission;
 
 /// Maximum size of a payload in bytes: `SwarmKit`'s limit for a transaction.
 const PAYLOAD_BYTES_MAX: usize = 1_572_864;
@@ -56,7 +57,7 @@ pub struct RaftOptions {
     pub entries_kept: u64,
     /// Maximum rate at which this member sends a checkpoint to another one, in bytes per second. Default: 100 MB/s.
     pub state_bytes_per_second: u64,
-    /// Number of committed transactions to keep in memory for [`Proposer::changes_between`](proposer::Proposer::changes_between).
+    /// Number of committed transactions to keep in memory for [`Proposer::history`](proposer::Proposer::history).
     /// Default: 10 000.
     pub history_entries_max: usize,
     /// Their total encoded size in bytes. Default: 64 MiB.
@@ -69,6 +70,14 @@ impl RaftOptions {
     pub const fn with_compaction_bytes(mut self, limit: CompactionLimit) -> Self {
         self.compact_after_bytes = limit;
         self
+    }
+
+    /// Returns the limits of a proposal.
+    pub(crate) const fn admission(&self) -> Admission {
+        Admission {
+            queued_max: self.queue_entries_max,
+            ..Admission::new(self.payload_bytes_max)
+        }
     }
 
     /// Returns how long an answer of a majority keeps a leader in office. Followers wait longer before they elect another one.

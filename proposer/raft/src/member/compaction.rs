@@ -1,4 +1,4 @@
-//! Keeps a member within its [`DiskBudget`](proposer::internal::DiskBudget): asks openraft to save the state, and to purge the log.
+//! Keeps a member within its [`DiskBudget`](proposer::kit::DiskBudget): asks openraft to save the state, and to purge the log.
 //!
 //! openraft ignores a request to save while it saves, and postpones a purge of entries that are on their way to a follower. So the
 //! conditions here stay true until the work is done.

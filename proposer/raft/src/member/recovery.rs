@@ -20,8 +20,7 @@ use std::io;
 use std::sync::Arc;
 
 use openraft::EntryPayload;
-use proposer::internal::erased::{Proposal, Replica};
-use proposer::{Incarnation, LogPosition, ProposalId, Term};
+use proposer::{Incarnation, LogPosition, Proposal, ProposalId, Replica, Term};
 
 use crate::base::blocking::blocking;
 use crate::base::cluster_id::ClusterId;
@@ -49,7 +48,7 @@ pub(crate) struct Force {
 pub(crate) async fn remove_others(
     storage: &Storage,
     dialer: &Dialer,
-    replica: &Arc<Replica>,
+    replica: &Arc<dyn Replica>,
     force: &Force,
 ) -> io::Result<()> {
     let (id, read, saved) = (dialer.id, storage.clone(), replica.log_position());
@@ -87,7 +86,7 @@ pub(crate) async fn remove_others(
 /// Writes the new cluster. `position` is that of the replica after the last log entry.
 fn continue_alone(
     storage: &Storage,
-    replica: &Replica,
+    replica: &dyn Replica,
     old: ClusterId,
     (id, address): (u64, String),
     position: LogPosition,

@@ -3,14 +3,13 @@
 mod by_address;
 
 use std::collections::BTreeMap;
-use std::marker::PhantomData;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::{fmt, io};
 
-use proposer::{Key, MemberId, Payload, StartError};
+use proposer::{Key, MemberId, StartError};
 use proposer_journal::internal::{failed, has_log};
 
 use crate::base::cluster_id::ClusterId;
@@ -50,9 +49,8 @@ use crate::transport::tls::Tls;
 /// | grow a cluster whose members are not known in advance | [`bootstrap`](Self::bootstrap) on the first member and [`join`](Self::join) on the others, in place of `open` |
 /// | go on after a majority is lost for good | also [`force_new_cluster_from`](Self::force_new_cluster_from) |
 #[must_use = "call `open` to get the member"]
-pub struct RaftBuilder<T> {
+pub struct RaftBuilder {
     pub(crate) settings: Settings,
-    payload: PhantomData<fn() -> T>,
 }
 
 pub(crate) struct Settings {
@@ -83,9 +81,9 @@ pub(crate) struct Settings {
 /// The addresses of members by their IDs.
 type List = BTreeMap<u64, String>;
 
-impl<T: Payload> Raft<T> {
+impl Raft {
     /// Returns the builder of the member with this ID.
-    pub fn builder(id: MemberId) -> RaftBuilder<T> {
+    pub fn builder(id: MemberId) -> RaftBuilder {
         RaftBuilder {
             settings: Settings {
                 id,
@@ -106,13 +104,12 @@ impl<T: Payload> Raft<T> {
                 listen: None,
                 identity_files: None,
             },
-            payload: PhantomData,
         }
     }
 }
 
 /// # The usual start
-impl<T: Payload> RaftBuilder<T> {
+impl RaftBuilder {
     /// Lists the first members with their addresses, including this one. Give all first members the same list.
     ///
     /// A later member lists itself and the current members. Only [`open`](Self::open) and a [force](Self::force_new_cluster_from) use the
@@ -136,7 +133,7 @@ impl<T: Payload> RaftBuilder<T> {
 
     /// Like [`open`](Self::open), but only [`Raft::init`] bootstraps a cluster.
     #[doc(hidden)]
-    pub fn open_for_init(self) -> Result<Raft<T>, StartError> {
+    pub fn open_for_init(self) -> Result<Raft, StartError> {
         self.settings.refuse_backup()?;
         let raft = self.open()?;
         raft.shared.awaits_init.store(true, Ordering::Relaxed);
@@ -157,7 +154,7 @@ impl<T: Payload> RaftBuilder<T> {
     /// # Errors
     /// If a setting is missing or contradicts another one; if the list lacks this member, or contains an ID or an address twice; if the
     /// certificate or the storage cannot be read, or the key is wrong; or if the address is in use.
-    pub fn open(mut self) -> Result<Raft<T>, StartError> {
+    pub fn open(mut self) -> Result<Raft, StartError> {
         self.settings.forbids_empty = true;
         self.open_listed()
     }
@@ -169,11 +166,11 @@ impl<T: Payload> RaftBuilder<T> {
     ///
     /// # Errors
     /// Like [`open`](Self::open).
-    pub fn open_or_create(self) -> Result<Raft<T>, StartError> {
+    pub fn open_or_create(self) -> Result<Raft, StartError> {
         self.open_listed()
     }
 
-    fn open_listed(mut self) -> Result<Raft<T>, StartError> {
+    fn open_listed(mut self) -> Result<Raft, StartError> {
         self.settings.find_id()?;
         let list = self.settings.list()?;
         let list = list.ok_or_else(|| invalid("`open` needs `members`"))?;
@@ -191,7 +188,7 @@ impl<T: Payload> RaftBuilder<T> {
 }
 
 /// # Starting with existing data
-impl<T: Payload> RaftBuilder<T> {
+impl RaftBuilder {
     /// Continues with the data of the [`Journal`](proposer_journal::Journal) in the [directory](Self::dir) of the named member. Call this on all
     /// members, at every start: it changes nothing for other directories, and the directory of a former journal needs it ever after.
     ///
@@ -260,7 +257,7 @@ impl<T: Payload> RaftBuilder<T> {
 }
 
 /// # Further settings
-impl<T: Payload> RaftBuilder<T> {
+impl RaftBuilder {
     /// [Encrypts](Storage::open_encrypted) the storage in the [directory](Self::dir), and this member's backups. The certificate and
     /// its key stay as they are.
     pub fn key(mut self, key: &Key) -> Self {
@@ -308,7 +305,7 @@ impl<T: Payload> RaftBuilder<T> {
 }
 
 /// # In place of `open`
-impl<T: Payload> RaftBuilder<T> {
+impl RaftBuilder {
     /// Returns the first member of a new cluster, which leads as soon as it is started. If the storage is not empty, the member
     /// continues where it stopped. It also continues with the state of a `Journal` whose directory is the
     /// [`storage`](Self::storage), or is [taken over](Self::take_over_from).
@@ -318,7 +315,7 @@ impl<T: Payload> RaftBuilder<T> {
     ///
     /// # Errors
     /// Like [`open`](Self::open), and if other members are listed.
-    pub fn bootstrap(mut self) -> Result<Raft<T>, StartError> {
+    pub fn bootstrap(mut self) -> Result<Raft, StartError> {
         self.settings.find_id()?;
         if self.settings.list()?.is_some_and(|list| list.len() > 1) {
             return Err(invalid(
@@ -333,15 +330,15 @@ impl<T: Payload> RaftBuilder<T> {
     ///
     /// # Errors
     /// Like [`open`](Self::open), and if a backup is given.
-    pub fn join(mut self) -> Result<Raft<T>, StartError> {
+    pub fn join(mut self) -> Result<Raft, StartError> {
         self.settings.find_id()?;
         self.settings.refuse_backup()?;
         self.build(Begin::Join)
     }
 }
 
-impl<T: Payload> RaftBuilder<T> {
-    fn build(self, begin: Begin) -> Result<Raft<T>, StartError> {
+impl RaftBuilder {
+    fn build(self, begin: Begin) -> Result<Raft, StartError> {
         let settings = self.settings;
         let (transport, storage) = settings.open()?;
         settings.check_founder(&storage, &begin)?;
@@ -371,7 +368,7 @@ impl<T: Payload> RaftBuilder<T> {
     }
 }
 
-impl<T> fmt::Debug for RaftBuilder<T> {
+impl fmt::Debug for RaftBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RaftBuilder")
             .field("id", &self.settings.id)

@@ -2,17 +2,31 @@
 
 use std::sync::{Arc, Weak};
 
+use proposer::kit::STATE_BYTES_MAX;
 use proposer::{
-    AbortReason, Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler,
-    MemberStats, Payload, Term,
+    AbortReason, Cluster, ClusterFuture, ClusterStats, Comparer, Confirmation, ForwardError,
+    Handler, MemberStats, Quorum, Term,
 };
 
 use crate::base::sync::lock;
 use crate::member::protocol::comparison;
 use crate::raft::Raft;
-use crate::shared::intake::STATE_BYTES_MAX;
 
-impl<T: Payload> Cluster for Raft<T> {
+impl Quorum for Raft {
+    fn confirm(&self, term: Term, confirmation: Confirmation) {
+        self.shared.confirm(term, confirmation);
+    }
+
+    fn catch_up(&self, leads: Result<Term, AbortReason>, confirmation: Confirmation) {
+        self.shared.catch_up(leads, confirmation);
+    }
+
+    fn raise_term(&self, passed: Term, confirmation: Confirmation) {
+        self.shared.raise_term(passed, confirmation);
+    }
+}
+
+impl Cluster for Raft {
     fn leading_term(&self) -> Option<Term> {
         Self::leading_term(self)
     }

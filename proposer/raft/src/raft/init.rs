@@ -4,12 +4,12 @@ use std::io::{self, Read};
 use std::sync::atomic::Ordering;
 use std::thread::sleep;
 
-use proposer::{Payload, RequestError};
+use proposer::RequestError;
 
 use crate::member::init::Init;
 use crate::raft::Raft;
 
-impl<T: Payload> Raft<T> {
+impl Raft {
     /// Founds the cluster of the listed members, with the state of a backup or empty, and blocks until a majority has that state.
     ///
     /// Asks `go_on` before each wait, with what it waits for, and with `None` just before it founds. If the answer is false, the call fails.

@@ -5,20 +5,17 @@ pub(crate) mod cluster;
 mod init;
 
 use std::future::Future;
-use std::marker::PhantomData;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, OnceLock, mpsc};
-use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::FutureExt as _;
-use proposer::internal::erased::{self, AnyPayload, Decode, PayloadType};
 use proposer::internal::files::system_error;
 use proposer::internal::threads::{self, Joinable};
 use proposer::process::Process;
 use proposer::{
-    AbortReason, Change, Cluster, HistoryError, Key, LogStats, MemberId, Payload, Proposal,
-    ProposalId, Proposer, Quorum, Rejected, Replica, RequestError, StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, MemberId,
+    Proposal, Proposer, Rejected, Replica, RequestError, StartError, Term, Version,
 };
 use proposer_journal::internal::Vault;
 use tokio::runtime::Handle;
@@ -26,7 +23,6 @@ use tokio::sync::mpsc::unbounded_channel;
 use tokio::sync::{oneshot, watch};
 
 use crate::base::cluster_id::ClusterId;
-use crate::base::codec::EncodedPayload;
 use crate::base::leadership::Leadership;
 use crate::base::member_change::MemberChange;
 use crate::base::options::RaftOptions;
@@ -75,7 +71,7 @@ use crate::transport::Transport;
 ///
 /// A member belongs to the process that has opened its storage. In a forked child, the start and all requests fail, the member counts as
 /// not running, and dropping it touches no file. So a daemon forks first, and then opens the member.
-pub struct Raft<T: Payload> {
+pub struct Raft {
     pub(crate) shared: Arc<MemberState>,
     /// Taken by the start.
     pub(crate) setup: Mutex<Option<Setup>>,
@@ -87,8 +83,6 @@ pub struct Raft<T: Payload> {
     key_change: Mutex<()>,
     /// The keys of the directory. A backup may ask for them after the member has stopped.
     vault: Option<Arc<Vault>>,
-    /// The member itself does not know the type: see [`erased`].
-    payload: PhantomData<fn() -> T>,
 }
 
 struct Running {
@@ -123,7 +117,7 @@ impl<A> Drop for Reply<A> {
 }
 
 /// # Members
-impl<T: Payload> Raft<T> {
+impl Raft {
     /// Returns all members of the cluster, as far as this one knows them, in the order of their IDs. Empty if it is not running.
     #[must_use]
     pub fn members(&self) -> Vec<MemberStatus> {
@@ -209,7 +203,7 @@ impl<T: Payload> Raft<T> {
 }
 
 /// # Leadership and reads
-impl<T: Payload> Raft<T> {
+impl Raft {
     /// Hands the leadership to another voter. Returns false if no other one answers.
     ///
     /// Fails if this member is not the leader, or the other one does not take over in time. An ordinary election follows then.
@@ -266,7 +260,7 @@ impl<T: Payload> Raft<T> {
 }
 
 /// # The log
-impl<T: Payload> Raft<T> {
+impl Raft {
     /// Saves the state of this member, and removes the log before it. The member does this by itself when its log has grown.
     ///
     /// Call it on all members before you install a release that no longer reads what earlier ones have written.
@@ -310,7 +304,7 @@ impl<T: Payload> Raft<T> {
 ///
 /// Prefer these to [`Raft::add_member`] and its siblings only if your program decides about its members on the leader. They fail on other
 /// members, so a former leader changes nothing.
-impl<T: Payload> Raft<T> {
+impl Raft {
     /// Adds a member, which then receives the log but has no vote. If the cluster has the member, changes its address.
     pub fn add(&self, id: MemberId, address: impl Into<String>) -> Request<()> {
         let address = address.into();
@@ -340,7 +334,7 @@ impl<T: Payload> Raft<T> {
     }
 }
 
-impl<T: Payload> Raft<T> {
+impl Raft {
     fn new(
         id: MemberId,
         transport: Arc<dyn Transport>,
@@ -353,7 +347,6 @@ impl<T: Payload> Raft<T> {
         let shared = MemberState::new(
             id.get(),
             options,
-            PayloadType::of::<T>(),
             storage.disk_state(),
             Arc::clone(&storage.stored),
             confirm,
@@ -374,7 +367,6 @@ impl<T: Payload> Raft<T> {
             process,
             key_change: Mutex::default(),
             vault,
-            payload: PhantomData,
         }
     }
 
@@ -439,15 +431,14 @@ impl<T: Payload> Raft<T> {
     }
 }
 
-impl<T: Payload> Proposer<T> for Raft<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+impl Proposer for Raft {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.process
             .check_start(format_args!("the storage of member {}", self.shared.id))?;
         let setup = lock(&self.setup).take().ok_or(StartError::Started)?;
         let shared = Arc::clone(&self.shared);
         let (sender, started) = mpsc::channel();
-        let thread = threads::builder("raft")
-            .spawn(move || run(setup, &shared, erased::replica(replica), &sender));
+        let thread = threads::builder("raft").spawn(move || run(setup, &shared, replica, &sender));
         let failed = |source| StartError::Io {
             path: "the thread of the member".to_owned(),
             source,
@@ -467,72 +458,64 @@ impl<T: Payload> Proposer<T> for Raft<T> {
         Ok(())
     }
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         if let Err(reason) = self.process.check() {
             return Err(Rejected { proposal, reason });
         }
-        erased::propose(proposal, |proposal| {
-            let ended = self.shared.accept(proposal)?;
-            drop(ended);
-            self.shared.queued.notify_one();
-            Ok(())
-        })
+        let accepted = self.shared.accept(proposal)?;
+        self.shared.queued.notify_one();
+        Ok(accepted)
     }
 
-    fn joins_previous(&self, id: ProposalId) -> bool {
-        lock(&self.shared.intake).joins_previous(id, &self.shared.options)
-    }
-
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
-        self.first_changes_between(after, through, usize::MAX)
-    }
-
-    fn first_changes_between(
-        &self,
-        after: Version,
-        through: Version,
-        bytes: usize,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
         let own = self.process.check();
         own.map_err(|reason| HistoryError::Failed(reason.to_string()))?;
-        let encoded = lock(&self.shared.history).between(after, through)?;
-        let changes = decode_first(encoded, bytes, PayloadType::of::<T>().decode)?;
-        Ok(erased::typed_changes(&changes))
+        let mut changes = lock(&self.shared.history).between(after, through)?;
+        // The reader decodes all that it gets, and objects take more memory than their bytes.
+        let mut bytes = 0;
+        let last = changes.iter().position(|change| {
+            bytes += change.payload.encoded_len();
+            bytes >= bytes_max
+        });
+        if let Some(last) = last {
+            changes.truncate(last + 1);
+        }
+        Ok(changes)
     }
 
-    fn quorum(&self) -> Option<&dyn Quorum> {
-        Some(&*self.shared)
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: Some(self.shared.options.admission().payload_limit()),
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: Some(self.process),
+        }
     }
 
-    fn cluster(&self) -> Option<&dyn Cluster> {
-        Some(self)
-    }
-
-    fn overdue_flush(&self) -> Option<Duration> {
-        self.process.check().ok()?;
-        self.shared.peers.flushes.overdue()
-    }
-
-    fn log_stats(&self) -> Option<LogStats> {
-        self.process.check().ok()?;
+    fn health(&self) -> LogHealth {
+        if !self.process.is_current() {
+            return LogHealth::default();
+        }
+        let overdue_flush = self.shared.peers.flushes.overdue();
         // Only a storage on disk has a vault.
-        self.vault.as_ref().map(|_| self.shared.log_stats().clone())
-    }
-
-    fn payload_bytes_max(&self) -> Option<usize> {
-        Some(self.shared.options.payload_bytes_max)
+        let stats = self.vault.as_ref().map(|_| self.shared.log_stats().clone());
+        LogHealth {
+            overdue_flush,
+            stats,
+        }
     }
 
     fn key(&self) -> Option<Key> {
         self.vault.as_ref()?.key()
     }
 
-    fn process(&self) -> Option<Process> {
-        Some(self.process)
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        Some(self)
     }
 
     fn stop(&self) {
@@ -550,13 +533,13 @@ impl<T: Payload> Proposer<T> for Raft<T> {
     }
 }
 
-impl<T: Payload> Drop for Raft<T> {
+impl Drop for Raft {
     fn drop(&mut self) {
         self.stop();
     }
 }
 
-impl<T: Payload> fmt::Debug for Raft<T> {
+impl fmt::Debug for Raft {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let role = self
             .process
@@ -573,32 +556,4 @@ impl<T: Payload> fmt::Debug for Raft<T> {
             .field("role", &role)
             .finish_non_exhaustive()
     }
-}
-
-/// Decodes transactions until their size reaches `bytes`.
-fn decode_first(
-    encoded: Vec<Change<EncodedPayload>>,
-    mut bytes: usize,
-    decode: Decode,
-) -> Result<Vec<Change<AnyPayload>>, HistoryError> {
-    let mut changes = Vec::new();
-    for Change {
-        version,
-        epoch,
-        payload,
-    } in encoded
-    {
-        bytes = bytes.saturating_sub(payload.bytes().len());
-        let payload =
-            decode(payload.bytes()).map_err(|error| HistoryError::Failed(error.to_string()))?;
-        changes.push(Change {
-            version,
-            epoch,
-            payload,
-        });
-        if bytes == 0 {
-            break;
-        }
-    }
-    Ok(changes)
 }

@@ -14,16 +14,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use proposer::internal::erased::{Proposal, Rejected};
-use proposer::{AbortReason, Epoch, Incarnation, LogPosition, Outcome, Peer, ProposalId, Term};
+use proposer::kit::STATE_BYTES_MAX;
+use proposer::{
+    AbortReason, Epoch, Incarnation, LogPosition, Outcome, Peer, Proposal, ProposalId, Rejected,
+    Term,
+};
 
 use crate::base::large::is_large;
 use crate::base::options::RaftOptions;
-
-/// Maximum size of a payload that begins a new epoch, in bytes. It contains a whole state, so it may be much larger than others.
-///
-/// The log takes entries of 1 GiB. An entry also contains the IDs and sizes of its proposals.
-pub(crate) const STATE_BYTES_MAX: usize = (1 << 30) - (1 << 20);
 
 pub(crate) struct Intake {
     role: Role,
@@ -123,10 +121,6 @@ impl Intake {
             .ok_or(AbortReason::NotLeader { leader: None })
     }
 
-    pub(crate) fn begins_epoch(&self, proposal: &Proposal) -> bool {
-        proposal.is_restore_over(self.taken.epoch)
-    }
-
     /// Returns the number of proposals that have not ended.
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight.len()
@@ -174,34 +168,36 @@ impl Intake {
             Ok(()) if let Some(reason) = self.doubt(id.term) => reason.clone(),
             Ok(()) if lacks_space => self.no_space(proposal.payload.encoded_len()),
             Ok(()) if !self.may_follow(id) => AbortReason::Superseded,
-            Ok(()) => {
-                let size = proposal.payload.encoded_len();
-                let max = if self.begins_epoch(&proposal) {
-                    STATE_BYTES_MAX
-                } else {
-                    options.payload_bytes_max.min(STATE_BYTES_MAX)
-                };
-                let queued = options.queue_entries_max;
-                if size > max
-                    && (size > STATE_BYTES_MAX || size - proposal.payload.exempt_len() > max)
-                {
-                    AbortReason::TooLarge { size, max }
-                } else if self.queue.len() >= queued {
-                    AbortReason::Overloaded { queued }
-                } else {
-                    self.taken = LogPosition::of(&proposal);
-                    self.in_flight.push_back(id);
-                    if is_large(size) {
-                        self.large.retain(|(id, _)| self.in_flight.contains(id));
-                        self.large.push((id, size));
-                    }
-                    self.queue.push_back(proposal);
-                    self.queued_bytes += size;
+            Ok(()) => match options.admission().check_limits(
+                &proposal,
+                self.taken.epoch,
+                self.queue.len(),
+            ) {
+                Ok(size) => {
+                    self.push(proposal, size);
                     return Ok(None);
                 }
-            }
+                Err(reason) => reason,
+            },
         };
         Err(Rejected { proposal, reason })
+    }
+
+    /// Adds an accepted proposal, whose payload has this size.
+    fn push(&mut self, proposal: Proposal, size: usize) {
+        let id = proposal.id;
+        self.taken = LogPosition::of(&proposal);
+        self.in_flight.push_back(id);
+        if is_large(size) {
+            self.large.retain(|(id, _)| self.in_flight.contains(id));
+            self.large.push((id, size));
+        }
+        self.queue.push_back(proposal);
+        self.queued_bytes += size;
+        debug_assert!(
+            self.queue.len() <= self.in_flight.len(),
+            "invariant 1: a queued proposal is in flight"
+        );
     }
 
     /// Returns why the outcome of proposals of this term is unknown, until the log has decided it.
@@ -351,7 +347,6 @@ const fn attempt(id: ProposalId) -> Attempt {
 mod tests {
     use std::assert_matches;
 
-    use proposer::internal::erased;
     use proposer::testing::{Blob, Random};
     use proposer::{Epoch, Version};
 
@@ -366,7 +361,7 @@ mod tests {
     }
 
     fn proposal(id: ProposalId) -> Proposal {
-        let (epoch, payload) = (Epoch::new(1), erased::payload(Blob::new(1, 10)));
+        let (epoch, payload) = (Epoch::new(1), Blob::new(1, 10).into());
         Proposal { id, epoch, payload }
     }
 
@@ -503,17 +498,13 @@ mod tests {
         }
 
         fn encode(&self, _: &mut Vec<u8>) {}
-
-        fn decode(bytes: &[u8]) -> Result<Self, proposer::DecodeError> {
-            Ok(Self(bytes.len()))
-        }
     }
 
     fn large(version: u64, size: usize) -> Proposal {
         Proposal {
             id: id(2, 0, version),
             epoch: Epoch::new(1),
-            payload: erased::payload(Large(size)),
+            payload: Arc::new(Large(size)),
         }
     }
 
@@ -543,14 +534,10 @@ mod tests {
             DiskState::default(),
             tokio::sync::mpsc::unbounded_channel().0,
         );
-        let (is_full, payloads) = (
-            Arc::clone(&disk.is_full),
-            proposer::internal::erased::PayloadType::of::<Blob>(),
-        );
+        let is_full = Arc::clone(&disk.is_full);
         let member = crate::shared::MemberState::new(
             1,
             RaftOptions::default(),
-            payloads,
             disk,
             Arc::default(),
             confirm,

@@ -14,14 +14,16 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
-use proposer::internal::erased::{PayloadType, Proposal, Rejected};
+use proposer::kit::WeakReplica;
 use proposer::process::Process;
-use proposer::{AbortReason, Confirmation, LogPosition, LogStats, Quorum, Tail, Term};
+use proposer::{
+    AbortReason, Accepted, Confirmation, LogPosition, LogStats, Proposal, Quorum, Rejected, Tail,
+    Term,
+};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-use crate::base::codec::EncodedPayload;
 use crate::base::leadership::Leadership;
 use crate::base::options::RaftOptions;
 use crate::base::sync::lock;
@@ -39,12 +41,13 @@ pub(crate) struct MemberState {
     /// Only this process has the thread that answers confirmations.
     process: Process,
     pub(crate) options: RaftOptions,
-    pub(crate) payloads: PayloadType,
+    /// Decodes payloads, on any thread. The driver connects it.
+    pub(crate) replica: WeakReplica,
     /// Locked for short decisions only, never during a call of the replica.
     pub(crate) intake: Mutex<Intake>,
     /// Not locked during calls of the replica either, so that code notified of a transaction can read it back.
     /// Encoded, because decoded payloads would keep deleted objects in memory.
-    pub(crate) history: Mutex<Tail<EncodedPayload>>,
+    pub(crate) history: Mutex<Tail>,
     /// Wakes the task that writes accepted proposals to the log.
     pub(crate) queued: Notify,
     pub(crate) bursts: Arc<Bursts>,
@@ -104,6 +107,9 @@ pub(crate) struct MemberState {
     /// Whether this member fails all probes, so that reads on its followers take two round trips.
     #[cfg(test)]
     pub(crate) fails_probes: AtomicBool,
+    /// The formats that this member announces in place of its replica's, as a later release would.
+    #[cfg(test)]
+    pub(crate) later_formats: Option<Vec<u8>>,
 }
 
 /// The question that a [`Confirmation`] answers.
@@ -127,7 +133,6 @@ impl MemberState {
     pub(crate) fn new(
         id: u64,
         options: RaftOptions,
-        payloads: PayloadType,
         disk: DiskState,
         stored: Arc<Stored>,
         confirm: UnboundedSender<(Question, Confirmation)>,
@@ -138,7 +143,7 @@ impl MemberState {
             id,
             process: Process::current(),
             options,
-            payloads,
+            replica: WeakReplica::default(),
             intake: Mutex::new(Intake::new(disk)),
             history: Mutex::new(history),
             queued: Notify::new(),
@@ -175,11 +180,14 @@ impl MemberState {
             pre_votes: AtomicU64::new(0),
             #[cfg(test)]
             fails_probes: AtomicBool::new(false),
+            #[cfg(test)]
+            later_formats: None,
         }
     }
 
     /// Like [`Intake::accept`], with what is known about the other members.
-    pub(crate) fn accept(&self, proposal: Proposal) -> Result<Option<Proposal>, Rejected> {
+    pub(crate) fn accept(&self, proposal: Proposal) -> Result<Accepted, Rejected> {
+        let id = proposal.id;
         // Without the lock, which the member's thread needs: it visits all objects of a restore.
         let lacks_space = self.peers.is_disk_full() && proposal.payload.grows();
         let mut intake = lock(&self.intake);
@@ -187,10 +195,16 @@ impl MemberState {
         if let Err(rejected) = &mut accepted {
             self.locate_disk(&mut rejected.reason);
         }
-        let queued = intake.queued();
+        let (queued, joins_previous) = (intake.queued(), intake.joins_previous(id, &self.options));
         drop(intake);
         self.bursts.note_queued(queued);
-        accepted
+        // A proposal that has ended already is dropped without the lock, because its payload is user code.
+        drop(accepted?);
+        Ok(Accepted {
+            joins_previous,
+            // A commit needs the other members, so a caller could save nothing.
+            turn: None,
+        })
     }
 
     /// Adds this member's address to a refusal for lack of space, because a client may have asked another member.
@@ -214,7 +228,7 @@ impl MemberState {
     }
 
     /// Returns an empty history that begins after `position`.
-    pub(crate) fn new_history(&self, position: LogPosition) -> Tail<EncodedPayload> {
+    pub(crate) fn new_history(&self, position: LogPosition) -> Tail {
         let RaftOptions {
             history_entries_max,
             history_bytes_max,
@@ -381,7 +395,6 @@ impl Quorum for MemberState {
 mod tests {
     use std::collections::BTreeSet;
 
-    use proposer::internal::erased;
     use proposer::testing::Blob;
     use proposer::{Epoch, Incarnation, ProposalId, Version};
 
@@ -391,7 +404,6 @@ mod tests {
         MemberState::new(
             1,
             RaftOptions::default(),
-            PayloadType::of::<Blob>(),
             DiskState::default(),
             Arc::default(),
             tokio::sync::mpsc::unbounded_channel().0,
@@ -415,7 +427,7 @@ mod tests {
                 version,
             },
             epoch: Epoch::new(7),
-            payload: erased::payload(Blob::new(1, 1)),
+            payload: Arc::new(Blob::new(1, 1)),
         };
         assert_eq!(
             crate::base::codec::encode_group(std::slice::from_ref(&leap))[0],

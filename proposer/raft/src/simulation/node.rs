@@ -6,16 +6,14 @@ use std::sync::mpsc::{self, Sender, TryRecvError};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use proposer::internal::erased;
 use proposer::testing::Random;
 use proposer::{
-    AbortReason, Change, HistoryError, Proposal, Proposer, Rejected, Replica, StartError, Version,
-    Wrapped,
+    AbortReason, Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Proposal,
+    Proposer, Rejected, Replica, StartError, Version,
 };
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Changes, Meta, Object, Schema, Store, StoreOptions, TransactionError, UpdateError, WriteTx,
-    schema,
+    Meta, Object, Schema, Store, StoreOptions, TransactionError, UpdateError, WriteTx, schema,
 };
 use store_service::{Commands, ExecuteError, Receipt, Refusal, TypedCommand};
 use tokio::time::{Instant, sleep};
@@ -145,45 +143,51 @@ pub(super) struct Process {
 
 /// A member that runs on the simulation's thread.
 pub(super) struct Simulated {
-    raft: Raft<Changes<Registers>>,
+    raft: Raft,
     started: Sender<Started>,
 }
 
-impl Proposer<Changes<Registers>> for Simulated {
-    fn start(&self, replica: Arc<dyn Replica<Changes<Registers>>>) -> Result<(), StartError> {
+impl Proposer for Simulated {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         let setup = lock(&self.raft.setup).take().ok_or(StartError::Started)?;
         let (shared, started) = (Arc::clone(&self.raft.shared), self.started.clone());
         tokio::spawn(async move {
             tokio::select! {
                 biased;
-                () = live(setup, &shared, erased::replica(replica), &started) => {}
+                () = live(setup, &shared, replica, &started) => {}
                 () = shared.peers.flushes.run_for(Duration::MAX) => {}
             }
         });
         Ok(())
     }
 
-    fn propose(
-        &self,
-        proposal: Proposal<Changes<Registers>>,
-    ) -> Result<(), Rejected<Changes<Registers>>> {
-        self.raft.propose(proposal)
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
+        self.raft.propose(proposal, caller)
     }
 
-    fn joins_previous(&self, id: proposer::ProposalId) -> bool {
-        self.raft.joins_previous(id)
-    }
-
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Changes<Registers>>>, HistoryError> {
-        self.raft.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.raft.history(after, through, bytes_max)
     }
 
-    fn wrapped(&self) -> Option<Wrapped<'_>> {
-        Some(Wrapped::new(&self.raft))
+    fn limits(&self) -> Limits {
+        self.raft.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        self.raft.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.raft.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.raft.cluster()
     }
 
     fn stop(&self) {
@@ -233,7 +237,7 @@ impl Node {
         links: &Links,
         mut options: RaftOptions,
         power: &Power,
-    ) -> Result<Raft<Changes<Registers>>, StartError> {
+    ) -> Result<Raft, StartError> {
         if self.has_any_timeout {
             let ms = ELECTION_TIMEOUTS_MS[self.random.below(ELECTION_TIMEOUTS_MS.len())];
             options.election_timeout = Duration::from_millis(ms);
@@ -294,7 +298,7 @@ impl Node {
         if self.has_later_release {
             let shared = Arc::get_mut(&mut raft.shared).unwrap();
             // The format of the table, the length of its name, and its name.
-            shared.payloads.formats = || b"\x01\0\0\0\x05later".to_vec();
+            shared.later_formats = Some(b"\x01\0\0\0\x05later".to_vec());
         }
         let (started, member) = mpsc::channel();
         // Each reading may be earlier than the one before, and than those of other machines.

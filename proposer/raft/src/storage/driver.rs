@@ -16,8 +16,10 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 
 use openraft::EntryPayload;
-use proposer::internal::erased::{Proposal, Replica};
-use proposer::{AbortReason, Applied, Change, LogPosition, Peer, ProposalId, RestoreError, Term};
+use proposer::{
+    AbortReason, Applied, Change, LogPosition, Peer, Proposal, ProposalId, Replica, RestoreError,
+    Term,
+};
 use proposer_journal::internal::panicked;
 use tokio::time::Instant;
 
@@ -31,7 +33,7 @@ use crate::shared::intake::{Dropped, Role};
 
 pub(crate) struct Driver {
     pub(crate) shared: Arc<MemberState>,
-    pub(crate) replica: Arc<Replica>,
+    pub(crate) replica: Arc<dyn Replica>,
     /// Locked during each call of the replica.
     calls: Mutex<Calls>,
     /// Proposals that were not written to the log, until the next call of the replica reports them.
@@ -50,7 +52,8 @@ struct Calls {
 }
 
 impl Driver {
-    pub(crate) fn new(shared: Arc<MemberState>, replica: Arc<Replica>) -> Self {
+    pub(crate) fn new(shared: Arc<MemberState>, replica: Arc<dyn Replica>) -> Self {
+        shared.replica.connect(&replica);
         let driver = Self {
             shared,
             replica,
@@ -89,12 +92,9 @@ impl Driver {
     ///
     /// # Errors
     /// If the replica panics.
-    pub(crate) fn replay(
-        &self,
-        proposals: Vec<proposer::Proposal<EncodedPayload>>,
-    ) -> io::Result<usize> {
+    pub(crate) fn replay(&self, proposals: Vec<Proposal<EncodedPayload>>) -> io::Result<usize> {
         let mut calls = self.calls();
-        let encoded = proposals.iter().map(|next| proposer::Proposal {
+        let encoded = proposals.iter().map(|next| Proposal {
             id: next.id,
             epoch: next.epoch,
             payload: next.payload.bytes(),
@@ -114,7 +114,7 @@ impl Driver {
         let change = Change {
             version,
             epoch,
-            payload,
+            payload: Arc::new(payload) as _,
         };
         drop(lock(&self.shared.history).push(change, size));
     }
@@ -165,7 +165,7 @@ impl Driver {
                 self.begin_term(term);
             }
             if let EntryPayload::Normal(proposals) = &entry.payload {
-                let decoded = proposals.proposals(self.shared.payloads.decode);
+                let decoded = proposals.proposals(&self.shared.replica);
                 let decoded = decoded.map_err(|error| error.to_string())?;
                 // A leader writes only proposals of its own term. All members skip others, should there be any.
                 let all = decoded

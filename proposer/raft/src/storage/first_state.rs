@@ -5,8 +5,7 @@ use std::io;
 use std::path::PathBuf;
 
 use proposer::internal::backup;
-use proposer::internal::erased::Replica;
-use proposer::{FirstState, Key, StartError};
+use proposer::{FirstState, Key, Replica, StartError};
 
 use crate::base::codec::Encode;
 use crate::base::types::{LogId, Membership, SnapshotMeta, StoredMembership};
@@ -25,7 +24,7 @@ impl BackupFile {
     pub(crate) fn read(
         &self,
         storage: &Storage,
-        replica: &Replica,
+        replica: &dyn Replica,
     ) -> Result<FirstState, StartError> {
         let key = self.key.clone().or_else(|| storage.vault.as_ref()?.key());
         backup::first_state(&self.path, key.as_ref(), replica)

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-use proposer::internal::DiskBudget;
+use proposer::kit::DiskBudget;
 use tokio::sync::Notify;
 
 use crate::base::sync::lock;

@@ -13,8 +13,8 @@ use bytes::Bytes;
 use futures_util::{Stream, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend};
-use proposer::internal::erased::{PayloadType, Proposal};
-use proposer::{ProposalId, Term};
+use proposer::kit::WeakReplica;
+use proposer::{Proposal, ProposalId, Term};
 use proposer_journal::internal::{self as log, EntryId, EntryKind};
 use tokio::time::sleep;
 
@@ -96,7 +96,7 @@ impl LogStore {
         &self,
         range: impl RangeBounds<u64>,
         bytes: usize,
-        convert: fn(&log::SharedEntry, PayloadType) -> io::Result<Entry>,
+        convert: fn(&log::SharedEntry, &WeakReplica) -> io::Result<Entry>,
     ) -> io::Result<Vec<Entry>> {
         let start = match range.start_bound() {
             Bound::Included(start) => *start,
@@ -118,7 +118,7 @@ impl LogStore {
             for mut entry in with_descriptors(move || log.read(older, bytes)).await? {
                 entry.payload = freed_aside(entry.payload);
                 size += entry.payload.len();
-                entries.push(convert(&entry, self.shared.payloads)?);
+                entries.push(convert(&entry, &self.shared.replica)?);
             }
         }
         for (entry, len) in newest {
@@ -340,9 +340,9 @@ pub(crate) fn encode(entry: &Entry) -> log::SharedEntry {
 }
 
 /// Like [`decode`], but leaves proposals encoded. A leader that decoded the backlog of a follower would have no time for its writers.
-fn stored(entry: &log::SharedEntry, payloads: PayloadType) -> io::Result<Entry> {
+fn stored(entry: &log::SharedEntry, replica: &WeakReplica) -> io::Result<Entry> {
     if entry.kind != EntryKind::Group {
-        return decode(entry, payloads);
+        return decode(entry, replica);
     }
     let payload = EntryPayload::Normal(Group::stored(entry.payload.clone()));
     let log_id = log_id(entry.id);
@@ -350,7 +350,7 @@ fn stored(entry: &log::SharedEntry, payloads: PayloadType) -> io::Result<Entry> 
 }
 
 /// Decodes an entry. The proposals of a large one stay encoded until it is applied.
-pub(crate) fn decode(entry: &log::SharedEntry, payloads: PayloadType) -> io::Result<Entry> {
+pub(crate) fn decode(entry: &log::SharedEntry, replica: &WeakReplica) -> io::Result<Entry> {
     let payload = match entry.kind {
         EntryKind::Blank => EntryPayload::Blank,
         // Written by a journal, before this node became a member of a cluster.
@@ -364,12 +364,12 @@ pub(crate) fn decode(entry: &log::SharedEntry, payloads: PayloadType) -> io::Res
                 incarnation,
                 version,
             };
-            let payload = (payloads.decode)(&entry.payload).map_err(malformed)?;
+            let payload = replica.decode(&entry.payload).map_err(malformed)?;
             EntryPayload::Normal(Group::new(vec![Proposal { id, epoch, payload }]))
         }
         EntryKind::Group | EntryKind::Membership => match decode_content(entry.payload.clone())? {
             EntryPayload::Normal(group) if !is_large(entry.payload.len()) => {
-                EntryPayload::Normal(group.decoded(payloads.decode)?)
+                EntryPayload::Normal(group.decoded(replica)?)
             }
             content => content,
         },

@@ -37,7 +37,7 @@ pub(crate) fn replay(machine: &mut StateMachine, driver: &Driver, log: &dyn Log)
             }
             rest = others;
             if let Some(next) = rest.split_off_first() {
-                machine.apply_entries(vec![decode(next, driver.shared.payloads)?])?;
+                machine.apply_entries(vec![decode(next, &driver.shared.replica)?])?;
             }
         }
     }

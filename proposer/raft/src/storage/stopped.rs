@@ -5,8 +5,7 @@ use std::io;
 use std::ops::Range;
 
 use openraft::EntryPayload;
-use proposer::internal::erased::{Decode, Replica};
-use proposer::{Applied, LogPosition, Proposal, StartError, Version};
+use proposer::{LogPosition, Proposal, Replica, StartError, Version};
 use proposer_journal::internal::{
     EntryKind, SharedEntry, StoppedDir, StoppedLog, advise, damaged, failed,
 };
@@ -25,8 +24,7 @@ use crate::storage::state_machine::meta;
 #[doc(hidden)]
 pub fn replay_stopped(
     dir: &StoppedDir,
-    replica: &Replica,
-    decode: Decode,
+    replica: &dyn Replica,
     last: Option<Version>,
 ) -> Result<Option<(Version, u64)>, StartError> {
     let path = dir.vault().dir();
@@ -34,7 +32,6 @@ pub fn replay_stopped(
     let (mut log, file) = (dir.log(), path.join(STATES).join(NAME));
     let mut replay = Replay {
         replica,
-        decode,
         last,
         accepted: LogPosition::default(),
         members: 0,
@@ -87,8 +84,7 @@ fn is_journal(log: &StoppedLog<'_>) -> io::Result<bool> {
 }
 
 struct Replay<'a> {
-    replica: &'a Replica,
-    decode: Decode,
+    replica: &'a dyn Replica,
     last: Option<Version>,
     accepted: LogPosition,
     /// The size of the newest membership so far.
@@ -176,22 +172,13 @@ impl Replay<'_> {
         });
         let encoded: Vec<_> = encoded.collect();
         for &Proposal { id, epoch, payload } in &encoded[self.replica.replay(&encoded)..] {
-            let payload = (self.decode)(payload).map_err(|error| {
+            let payload = self.replica.decode(payload).map_err(|error| {
                 malformed(format!(
                     "this program cannot read transaction {id}: {error}"
                 ))
             })?;
-            match self.replica.apply(Proposal { id, epoch, payload }) {
-                Applied::Accepted => {}
-                Applied::Diverged(what) => {
-                    return Err(malformed(format!(
-                        "the replica refused transaction {id}: {what}"
-                    )));
-                }
-                Applied::Skipped => {
-                    return Err(malformed(format!("the replica skipped transaction {id}")));
-                }
-            }
+            let applied = self.replica.apply(Proposal { id, epoch, payload });
+            applied.require_accepted(id).map_err(malformed)?;
         }
         Ok(())
     }

@@ -13,12 +13,13 @@
 
 use std::io;
 use std::mem;
+use std::time::Instant;
 
 use crate::journal::Intake;
 use crate::journal::applier::ApplierCommand;
 use crate::journal::commands::{Command, Group};
 use crate::journal::writer::Writer;
-use proposer::internal::erased::Proposal;
+use proposer::Proposal;
 use proposer::internal::lock;
 
 /// The state is not saved for less log than this, even if the disk is nearly full. The log writes as many zeros ahead.
@@ -29,8 +30,8 @@ impl Writer {
     /// bytes written, and as many may be written before the next check.
     pub(super) fn is_space_low(&mut self) -> io::Result<bool> {
         let grown = self.compaction.unsaved_bytes();
-        let is_worthwhile =
-            self.compaction.bytes >= SAVE_BYTES_MIN || self.compaction.is_retry_due();
+        let is_worthwhile = self.compaction.bytes >= SAVE_BYTES_MIN
+            || self.compaction.schedule.is_retry_due(Instant::now());
         if !is_worthwhile || grown.saturating_mul(2) <= self.disk_space.free {
             return Ok(false);
         }
@@ -40,10 +41,10 @@ impl Writer {
 
     /// Whether the state may grow. After a failed save, growth must leave room for the next attempt.
     pub(super) fn may_grow(&self) -> bool {
-        match self.compaction.retry {
-            Some(_) => self.disk_space.has_room(self.compaction.unsaved_bytes()),
-            None => !self.disk_space.reserve.is_short(),
+        if self.compaction.schedule.has_failed() {
+            return self.disk_space.has_room(self.compaction.unsaved_bytes());
         }
+        !self.disk_space.reserve.is_short()
     }
 
     /// Checks how much of the disk is free.
@@ -118,7 +119,7 @@ impl Writer {
         for command in self.commands.try_iter() {
             match command {
                 Command::Commit(proposal, size) => group.push_back((proposal, size)),
-                Command::Compact(reply) => self.compaction.next_waiters.push(reply),
+                Command::Compact(reply) => self.compaction.schedule.request(reply),
                 Command::Rotate(reply) => drop(reply.send(Err(io::ErrorKind::StorageFull.into()))),
                 Command::Wake => {}
             }

@@ -30,7 +30,7 @@ pub(crate) fn encrypt() {
     KEY.set(Some([7; 32].into()));
 }
 
-fn open(dir: &Path, options: JournalOptions) -> Result<Journal<Blob>, StartError> {
+fn open(dir: &Path, options: JournalOptions) -> Result<Journal, StartError> {
     KEY.with_borrow(|key| match key {
         Some(key) => Journal::open_or_create_encrypted(dir, options, key),
         None => Journal::open_or_create(dir, options),
@@ -41,15 +41,15 @@ fn open(dir: &Path, options: JournalOptions) -> Result<Journal<Blob>, StartError
 pub(crate) fn start(
     dir: &Path,
     options: &JournalOptions,
-) -> Result<(Journal<Blob>, Arc<Recorder>), StartError> {
+) -> Result<(Journal, Arc<Recorder>), StartError> {
     let recorder = Arc::new(Recorder::new());
     let journal = open(dir, options.clone())?;
-    journal.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)?;
+    journal.start(Arc::clone(&recorder) as Arc<dyn Replica>)?;
     Ok((journal, recorder))
 }
 
 /// Commits payloads one after the other, so that each has its own flush.
-pub(crate) fn commit(journal: &Journal<Blob>, recorder: &Recorder, seeds: std::ops::Range<u64>) {
+pub(crate) fn commit(journal: &Journal, recorder: &Recorder, seeds: std::ops::Range<u64>) {
     for seed in seeds {
         let id = recorder
             .submit(journal, Blob::new(seed, PAYLOAD))
@@ -125,7 +125,7 @@ pub(crate) fn checkpoints(dir: &Path) -> Vec<PathBuf> {
 
 /// A paused journal: submitted proposals queue up until it resumes.
 pub(crate) struct Paused {
-    pub(crate) journal: Journal<Blob>,
+    pub(crate) journal: Journal,
     pub(crate) recorder: Arc<Recorder>,
     gate: Sender<()>,
 }

@@ -20,7 +20,7 @@ pub(crate) struct Dialer {
     pub(crate) id: u64,
     pub(crate) log: Arc<dyn Log>,
     pub(crate) transport: Arc<dyn Transport>,
-    /// The [formats](Payload::formats) in which the member writes payloads.
+    /// The [formats](proposer::Replica::formats) in which the member writes payloads.
     pub(crate) formats: Arc<[u8]>,
     pub(crate) peers: Arc<Peers>,
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::raft::AppendEntriesRequest;
+use proposer::kit::STATE_BYTES_MAX;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::yield_now;
 use tokio::time::interval;
@@ -20,7 +21,6 @@ use crate::base::codec::{Encode as _, malformed};
 use crate::base::large::{freed_aside, is_large};
 use crate::base::types::Types;
 use crate::member::protocol::kind;
-use crate::shared::intake::STATE_BYTES_MAX;
 use crate::transport::Connection;
 
 /// A frame contains at most one entry of maximum size, and others of together one megabyte.

@@ -6,7 +6,7 @@
 //! | 8 | the ID of the sender's cluster, little-endian; 0 if it belongs to none yet |
 //! | .. | oldest and newest version that the sender speaks |
 //! | .. | the IDs of the sender and of the member that it wants to reach |
-//! | .. | the [formats](proposer::Payload::formats) in which the sender writes payloads, with their length |
+//! | .. | the [formats](proposer::Replica::formats) in which the sender writes payloads, with their length |
 //! | .. | the sender's [report](crate::shared::peers) |
 //!
 //! The answer has the version of the connection, the newest that both ends speak, and the formats and the report of the other end.

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use proposer::{MemberId, Payload, StartError};
+use proposer::{MemberId, StartError};
 use proposer_journal::internal::{failed, has_log};
 
 use super::{RaftBuilder, Settings, invalid, invalid_list};
 use crate::raft::Raft;
 
-impl<T: Payload> Raft<T> {
+impl Raft {
     /// Returns the builder of the member at this address in the [list](RaftBuilder::members). Prefer it to [`Raft::builder`] if members
     /// are replaced at the same address, as the pods of a `StatefulSet` are.
     ///
@@ -19,7 +19,7 @@ impl<T: Payload> Raft<T> {
     /// - The list lacks that ID.
     /// - The list has a smaller ID at this address. If it lacks the address, all its IDs are smaller. So the directory of a member that the
     ///   list has replaced is refused.
-    pub fn builder_at(address: impl Into<String>) -> RaftBuilder<T> {
+    pub fn builder_at(address: impl Into<String>) -> RaftBuilder {
         let mut builder = Self::builder(MemberId::new(0));
         builder.settings.address = Some(address.into());
         builder

@@ -67,7 +67,7 @@ fn run(out: &mut impl Write) -> Result<(), Box<dyn Error>> {
     let follower = Arc::new(Follower::new());
     let copy = Store::<Orchestration>::new(Arc::clone(&follower))?;
     let last = store.view().version();
-    for change in log.changes_between(Version::ZERO, last)? {
+    for change in log.history(Version::ZERO, last, usize::MAX)? {
         follower.apply(&change.encoded())?;
     }
     assert_eq!(copy.view().digest(), store.view().digest());

@@ -9,7 +9,7 @@ use controlapi_authority::new_root;
 use proposer::testing::Minimal;
 use proposer::{Follower, Proposer};
 use serde_json::{from_value, json};
-use store_core::{Changes, Query, Read as _, Schema as _, Store, StoreOptions, Subscription};
+use store_core::{Query, Read as _, Schema as _, Store, StoreOptions, Subscription};
 use store_objects::Orchestration;
 use store_objects::wire::Cluster;
 
@@ -30,7 +30,7 @@ pub(crate) fn with_follower() -> (TestStore, TestStore) {
     (open(Minimal::new(LOG_BYTES_MAX).feeding(&follower)), copy)
 }
 
-pub(crate) fn open(log: impl Proposer<Changes<Orchestration>>) -> TestStore {
+pub(crate) fn open(log: impl Proposer) -> TestStore {
     let options = StoreOptions {
         clock: Arc::new(|| SystemTime::now() + Duration::from_hours(1)),
         ..StoreOptions::default()

@@ -22,7 +22,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches, Id};
 use proposer::{Key, Proposer, StartError};
 use proposer_journal::JournalOptions;
 use store_core::internal::offline::open_inspected;
-use store_core::{Changes, Schema, Store, StoreOptions};
+use store_core::{Schema, Store, StoreOptions};
 
 pub use open::OpenStore;
 pub use variable_prefix::VariablePrefix;
@@ -94,10 +94,7 @@ impl StoreSettings {
         self
     }
 
-    pub(crate) fn start<S: Schema>(
-        &self,
-        log: impl Proposer<Changes<S>>,
-    ) -> Result<Store<S>, StartError> {
+    pub(crate) fn start<S: Schema>(&self, log: impl Proposer) -> Result<Store<S>, StartError> {
         let store = open_inspected(log, self.options.store.clone(), ON_LOAD)?;
         store.set_quota(Some(u64::from(self.flags.quota_mib) << 20));
         Ok(store)

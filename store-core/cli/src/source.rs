@@ -4,8 +4,7 @@ use std::io::BufReader;
 use std::path::Path;
 
 use proposer::internal::backup;
-use proposer::internal::erased::Replica;
-use proposer::{Key, RestoreError, StartError, Version};
+use proposer::{Key, Replica, RestoreError, StartError, Version};
 use proposer_journal::internal::StoppedDir;
 use store_core::internal::offline::{DroppedFields, Inspection, load_inspected};
 use store_core::{Schema, Snapshot};
@@ -57,20 +56,20 @@ impl<'a> Files<'a> {
         progress.show("reading the source");
         let mut journal = None;
         let (mut origin, mut state, mut dropped) =
-            load_inspected::<S, Replayed>(inspection, |replica, decode| {
+            load_inspected::<S, Replayed>(inspection, |replica| {
                 let Some(dir) = &self.dir else {
                     return self.read_backup(replica);
                 };
                 #[cfg(feature = "raft")]
                 if let Some((oldest, left_out)) =
-                    proposer_raft::internal::replay_stopped(dir, replica, decode, at)?
+                    proposer_raft::internal::replay_stopped(dir, replica, at)?
                 {
                     return Ok(Origin::new("member", oldest, Some(left_out)));
                 }
                 journal = Some(dir);
                 Ok(Origin::new(
                     "journal",
-                    dir.replay_journal(replica, decode, at)?,
+                    dir.replay_journal(replica, at)?,
                     None,
                 ))
             });
@@ -79,14 +78,13 @@ impl<'a> Files<'a> {
         {
             drop(state);
             let salvaged;
-            (salvaged, state, dropped) =
-                load_inspected::<S, Replayed>(inspection, |replica, decode| {
-                    Ok(Origin::new(
-                        "journal",
-                        dir.salvage_journal(replica, decode, at)?,
-                        None,
-                    ))
-                });
+            (salvaged, state, dropped) = load_inspected::<S, Replayed>(inspection, |replica| {
+                Ok(Origin::new(
+                    "journal",
+                    dir.salvage_journal(replica, at)?,
+                    None,
+                ))
+            });
             let salvaged = salvaged.map_err(|error| advise(&error, false, Version::ZERO))?;
             // Without `--at`, nobody may take the result for the whole state.
             if at.is_some_and(|at| at <= state.version()) {
@@ -115,7 +113,7 @@ impl<'a> Files<'a> {
         .into())
     }
 
-    fn read_backup(&self, replica: &Replica) -> Replayed {
+    fn read_backup(&self, replica: &dyn Replica) -> Replayed {
         let path = || input::name(self.path);
         let file = input::open(self.path).map_err(|source| StartError::Io {
             path: path(),

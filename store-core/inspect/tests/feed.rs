@@ -13,14 +13,15 @@ use axum::response::IntoResponse as _;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use proposer::testing::{Random, for_each_seed};
 use proposer::{
-    AbortReason, Change, Confirmation, Follower, HistoryError, Loopback, LoopbackOptions, Proposal,
-    Proposer, Quorum, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, ClusterFuture, ClusterStats, Confirmation,
+    Follower, ForwardError, Handler, HistoryError, Key, Limits, LogHealth, Loopback,
+    LoopbackOptions, Proposal, Proposer, Quorum, Rejected, Replica, StartError, Term, Version,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_core::{
-    Changes, Index, Meta, Object, Position, Query, Read as _, Snapshot, Store, StoreOptions,
-    WriteError, schema,
+    Index, Meta, Object, Position, Query, Read as _, Snapshot, Store, StoreOptions, WriteError,
+    schema,
 };
 use store_inspect::Feed;
 use tokio::sync::mpsc;
@@ -48,8 +49,6 @@ const COUNTED: &str = "counted";
 static KEYS: AtomicUsize = AtomicUsize::new(0);
 
 schema! { struct Tables { Note } }
-
-type Payload = Changes<Tables>;
 
 fn shown() -> Query<Note> {
     Note::BY_IS_HIDDEN.eq(&false)
@@ -350,31 +349,46 @@ async fn a_page_shows_the_mapped_objects() {
 
 /// The log of a member that receives transactions and confirms reads only when the test says so.
 #[derive(Default)]
-struct Lagging(Follower<Payload>, Mutex<Vec<Confirmation>>);
+struct Lagging {
+    follower: Follower,
+    reads: Mutex<Vec<Confirmation>>,
+    has_state: tokio::sync::watch::Sender<bool>,
+}
 
-impl Proposer<Payload> for Lagging {
-    fn start(&self, replica: Arc<dyn Replica<Payload>>) -> Result<(), StartError> {
-        self.0.start(replica)
+impl Proposer for Lagging {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
+        self.follower.start(replica)
     }
 
-    fn propose(&self, proposal: Proposal<Payload>) -> Result<(), Rejected<Payload>> {
-        self.0.propose(proposal)
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
+        self.follower.propose(proposal, caller)
     }
 
-    fn changes_between(
-        &self,
-        _: Version,
-        _: Version,
-    ) -> Result<Vec<Change<Payload>>, HistoryError> {
+    fn history(&self, _: Version, _: Version, _: usize) -> Result<Vec<Change>, HistoryError> {
         panic!("a stream reads no log")
     }
 
-    fn quorum(&self) -> Option<&dyn Quorum> {
+    fn limits(&self) -> Limits {
+        Limits {
+            is_read_replica: false,
+            ..self.follower.limits()
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        self.follower.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.follower.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
         Some(self)
     }
 
     fn stop(&self) {
-        self.0.stop();
+        self.follower.stop();
     }
 }
 
@@ -382,14 +396,45 @@ impl Quorum for Lagging {
     fn confirm(&self, _: Term, _: Confirmation) {}
 
     fn catch_up(&self, _: Result<Term, AbortReason>, read: Confirmation) {
-        self.1.lock().unwrap().push(read);
+        self.reads.lock().unwrap().push(read);
+    }
+
+    fn raise_term(&self, _: Term, confirmation: Confirmation) {
+        confirmation.answer(Ok(()));
+    }
+}
+
+impl Cluster for Lagging {
+    fn leading_term(&self) -> Option<Term> {
+        None
+    }
+
+    fn has_state(&self) -> bool {
+        *self.has_state.borrow()
+    }
+
+    fn changed(&self) -> ClusterFuture<()> {
+        let mut has_state = self.has_state.subscribe();
+        Box::pin(async move { drop(has_state.changed().await) })
+    }
+
+    fn forward(&self, _: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
+        unreachable!("the test sends no commands")
+    }
+
+    fn serve(&self, _: std::sync::Weak<dyn Handler>) -> bool {
+        false
+    }
+
+    fn stats(&self) -> ClusterStats {
+        ClusterStats::default()
     }
 }
 
 /// A leader with all its states, and three members that serve clients.
 struct World {
     random: Random,
-    log: Arc<Loopback<Payload>>,
+    log: Arc<Loopback>,
     leader: Store<Tables>,
     states: HashMap<Position, (Instant, Snapshot<Tables>)>,
     backup: Vec<u8>,
@@ -444,16 +489,19 @@ impl World {
     /// Brings a member up to date, from the log or with a checkpoint, and answers its reads.
     fn sync(&mut self, member: usize) {
         let (log, store) = &self.members[member];
-        let missing = self
-            .log
-            .changes_between(store.view().version(), self.leader.view().version());
-        let applies = |change: &Change<_>| log.0.apply(&change.encoded()).is_ok();
+        let missing = self.log.history(
+            store.view().version(),
+            self.leader.view().version(),
+            usize::MAX,
+        );
+        let applies = |change: &Change| log.follower.apply(&change.encoded()).is_ok();
         if self.random.one_in(10) || !missing.is_ok_and(|all| all.iter().all(applies)) {
             let mut saved = Vec::new();
             self.leader.save(&mut saved).unwrap();
-            log.0.restore(&*saved).unwrap();
+            log.follower.restore(&*saved).unwrap();
         }
-        for read in log.1.lock().unwrap().drain(..) {
+        log.has_state.send_replace(true);
+        for read in log.reads.lock().unwrap().drain(..) {
             let is_refused = self.random.one_in(10);
             read.answer(if is_refused {
                 Err(AbortReason::Superseded)

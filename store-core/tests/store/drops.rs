@@ -10,9 +10,7 @@ use crate::support::PATIENCE;
 use crate::support::manual::Manual;
 use proposer::{AbortReason, Applied, Incarnation, Outcome, Proposal, ProposalId, Replica, Term};
 use store_core::plumbing::Indexes;
-use store_core::{
-    Changes, DecodeError, Event, Index, Meta, Object, Read, Schema, Store, Version, schema,
-};
+use store_core::{DecodeError, Event, Index, Meta, Object, Read, Schema, Store, Version, schema};
 
 /// An object that calls its store when it is dropped.
 #[derive(Clone, Debug, Default)]
@@ -97,7 +95,7 @@ impl Schema for TestSchema {
 /// A store whose history has room for three changes.
 struct Fixture {
     store: ManualStore,
-    log: Manual<Changes<TestSchema>>,
+    log: Manual,
     access: StoreAccess,
 }
 
@@ -135,7 +133,7 @@ impl Fixture {
     }
 }
 
-fn open() -> (ManualStore, Manual<Changes<TestSchema>>) {
+fn open() -> (ManualStore, Manual) {
     let (log, mut options) = (Manual::new(), crate::support::options());
     options.history_changes_max = 3;
     (Store::with_options(log.clone(), options).unwrap(), log)
@@ -204,7 +202,7 @@ fn a_history_replaced_by_an_installed_state() {
 }
 
 /// How the log drops the transactions in flight from a proposal on.
-type Way = fn(&dyn Replica<Changes<TestSchema>>, ProposalId);
+type Way = fn(&dyn Replica, ProposalId);
 
 /// Regression: transactions in flight were dropped under the lock of the pipeline, whatever ended them.
 #[test]
@@ -297,10 +295,7 @@ fn objects_freed_by_a_follower_may_change_the_store() {
 }
 
 /// Returns a proposal of another leader that creates an object.
-fn foreign(
-    replica: &dyn Replica<Changes<TestSchema>>,
-    number: u64,
-) -> Proposal<Changes<TestSchema>> {
+fn foreign(replica: &dyn Replica, number: u64) -> Proposal {
     let version = Version::new(number);
     let mut object = UsesStoreOnDrop::named(&number.to_string());
     object.meta.version = version;

@@ -117,7 +117,7 @@ fn the_previous_release_reads_what_an_upgraded_extension_has_only_converted() {
     assert!(previous.view().get::<Rack>(&7).is_some());
 }
 
-fn journal<S: Schema>(dir: &std::path::Path) -> proposer_journal::Journal<Changes<S>> {
+fn journal<S: Schema>(dir: &std::path::Path) -> proposer_journal::Journal {
     proposer_journal::Journal::open_or_create(dir, proposer_journal::JournalOptions::default())
         .unwrap()
 }

@@ -14,7 +14,7 @@ use crate::support::*;
 
 type Encoded = Change<Vec<u8>>;
 
-fn follower() -> (LocalStore, Arc<Follower<Changes<Runner>>>) {
+fn follower() -> (LocalStore, Arc<Follower>) {
     let log = Arc::new(Follower::new());
     (Store::new(Arc::clone(&log)).unwrap(), log)
 }
@@ -156,7 +156,12 @@ fn simulate(seed: u64) {
             .previous()
             .filter(|_| view.version() > before)
         {
-            sent.push(journal.changes_between(previous, view.version()).unwrap()[0].encoded());
+            sent.push(
+                journal
+                    .history(previous, view.version(), usize::MAX)
+                    .unwrap()[0]
+                    .encoded(),
+            );
         }
         // None, one or two arrive: usually the newest, and sometimes any earlier one.
         for _ in 0..random.below(3).min(sent.len()) {

@@ -11,11 +11,9 @@ use std::thread::{self, ThreadId};
 use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{AbortReason, Applied, Proposal};
-use store_core::{
-    Changes, Committed, CreateError, Pending, Store, TransactionError, Version, Watch,
-};
+use store_core::{Committed, CreateError, Pending, Store, TransactionError, Version, Watch};
 
-type Log = Manual<Changes<Runner>>;
+type Log = Manual;
 
 fn manual() -> (Store<Runner>, Log) {
     let log = Log::new();
@@ -78,7 +76,7 @@ fn waiters_are_notified_even_if_the_log_panics_within_a_group() {
     let mut proposals = log.proposals().into_iter();
     let mut group = iter::from_fn(|| {
         let next = proposals.next();
-        let is_first = |next: &Proposal<_>| next.id.version == Version::new(1);
+        let is_first = |next: &Proposal| next.id.version == Version::new(1);
         assert!(next.as_ref().is_some_and(is_first), "simulated log failure");
         next
     });

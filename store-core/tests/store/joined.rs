@@ -5,7 +5,7 @@ use std::iter;
 
 use proposer::Applied;
 use proptest::prelude::*;
-use store_core::{Changes, Pending, Read as _, Store, Version, Watch, WriteError};
+use store_core::{Pending, Read as _, Store, Version, Watch, WriteError};
 
 use crate::support::manual::Manual;
 use crate::support::*;
@@ -26,7 +26,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual) {
     let log = Manual::new();
     (Store::with_options(log.clone(), options()).unwrap(), log)
 }

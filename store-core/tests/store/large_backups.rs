@@ -5,8 +5,9 @@ use std::fs;
 use std::sync::Arc;
 
 use proposer::{
-    AbortReason, Applied, Change, Follower, HistoryError, Key, Loopback, Payload as _, Proposal,
-    ProposalId, Proposer, Rejected, Replica, StartError, Version,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, Follower, HistoryError, Key, Limits,
+    LogHealth, Loopback, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica,
+    StartError, Version,
 };
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
@@ -56,17 +57,14 @@ fn a_loaded_state_shares_the_objects_with_equal_content() {
 }
 
 /// A log whose limit also applies to restores.
-struct Small(Loopback<Changes<Runner>>);
+struct Small(Loopback);
 
-impl Proposer<Changes<Runner>> for Small {
-    fn start(&self, replica: Arc<dyn Replica<Changes<Runner>>>) -> Result<(), StartError> {
+impl Proposer for Small {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.0.start(replica)
     }
 
-    fn propose(
-        &self,
-        proposal: Proposal<Changes<Runner>>,
-    ) -> Result<(), Rejected<Changes<Runner>>> {
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
         let (size, max) = (proposal.payload.encoded_len(), 1_500);
         if size > max {
             return Err(Rejected {
@@ -74,15 +72,32 @@ impl Proposer<Changes<Runner>> for Small {
                 reason: AbortReason::TooLarge { size, max },
             });
         }
-        self.0.propose(proposal)
+        self.0.propose(proposal, caller)
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Changes<Runner>>>, HistoryError> {
-        self.0.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.0.history(after, through, bytes_max)
+    }
+
+    fn limits(&self) -> Limits {
+        self.0.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        self.0.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.0.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.0.cluster()
     }
 
     fn stop(&self) {
@@ -115,7 +130,7 @@ fn deleted_objects_do_not_count_towards_the_limit_and_a_larger_backup_gets_advic
     let follower = Store::<Runner>::new(manual.clone()).unwrap();
     let position = manual.replica().restore(&mut &*before).unwrap();
     let Change { epoch, payload, .. } = log
-        .changes_between(version.previous().unwrap(), version)
+        .history(version.previous().unwrap(), version, usize::MAX)
         .unwrap()
         .remove(0);
     let (term, incarnation, logged) = (position.term, position.incarnation, payload.encoded_len());
@@ -237,7 +252,7 @@ fn a_large_restore_logs_tombstones_and_watches_get_the_whole_objects() {
     let watches = [&leader, &follower].map(|store| store.watch(Watch::everything()));
     let version = leader.restore(&*backup).unwrap();
     let entry = log
-        .changes_between(before.version, version)
+        .history(before.version, version, usize::MAX)
         .unwrap()
         .remove(0);
     assert!(entry.payload.encoded_len() < TEXT_BYTES + 10_000);

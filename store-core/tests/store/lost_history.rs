@@ -7,11 +7,11 @@ use std::time::{Duration, SystemTime};
 
 use proposer::{HistoryError, Loopback};
 use proposer_journal::{Journal, JournalOptions};
-use store_core::{Changes, Read as _, Store, StoreOptions, Version, Watch};
+use store_core::{Read as _, Store, StoreOptions, Version, Watch};
 
 use crate::support::*;
 
-type Log = Arc<Journal<Changes<Runner>>>;
+type Log = Arc<Journal>;
 
 fn open(dir: &Path) -> (Store<Runner>, Log) {
     let log = Arc::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap());

@@ -1,4 +1,4 @@
-//! A store on a proposer that has only the required methods. It still knows its role, its term, its limit and whether it has a state.
+//! A store on a proposer that offers as little as the contract allows. It still knows its role, its term, its limit and whether it has a state.
 
 use std::assert_matches;
 use std::fs::File;
@@ -9,43 +9,58 @@ use std::time::{Duration, SystemTime};
 
 use proposer::testing::{Minimal, Random, duties, for_each_seed};
 use proposer::{
-    AbortReason, Change, Confirmation, DropOutcome, Faulty, HistoryError, Payload, Plan, Proposal,
-    Proposer, Quorum, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, DropOutcome, Faulty, HistoryError, Key, Limits,
+    LogHealth, Plan, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
 };
 use proposer_journal::{Journal, JournalOptions};
 use store_core::{
-    BackupError, Changes, Query, Read as _, Store, StoreOptions, TransactionError, Watch,
-    check_backup,
+    BackupError, Query, Read as _, Store, StoreOptions, TransactionError, Watch, check_backup,
 };
 
 use crate::support::*;
 
 const LIMIT: usize = 10_000;
 
-/// A follower as a user would write it. If `has_quorum` is set, it says that it has caught up.
-struct Mirror<T> {
-    replica: Mutex<Option<Arc<dyn Replica<T>>>>,
-    has_quorum: bool,
+/// A follower as a user would write it.
+struct Mirror {
+    replica: Mutex<Option<Arc<dyn Replica>>>,
 }
 
-impl<T: Payload> Proposer<T> for Mirror<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+impl Proposer for Mirror {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         replica.follow(None);
         *self.replica.lock().unwrap() = Some(replica);
         Ok(())
     }
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         let reason = AbortReason::NotLeader { leader: None };
         Err(Rejected { proposal, reason })
     }
 
-    fn changes_between(&self, _: Version, _: Version) -> Result<Vec<Change<T>>, HistoryError> {
+    fn history(&self, _: Version, _: Version, _: usize) -> Result<Vec<Change>, HistoryError> {
         Err(HistoryError::Failed("a replica keeps no log".into()))
     }
 
-    fn quorum(&self) -> Option<&dyn Quorum> {
-        self.has_quorum.then_some(self)
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: None,
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: None,
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        LogHealth::default()
+    }
+
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
     }
 
     fn stop(&self) {
@@ -53,20 +68,9 @@ impl<T: Payload> Proposer<T> for Mirror<T> {
     }
 }
 
-impl<T> Quorum for Mirror<T> {
-    fn confirm(&self, _: Term, _: Confirmation) {}
-
-    fn catch_up(&self, _: Result<Term, AbortReason>, confirmation: Confirmation) {
-        confirmation.answer(Ok(()));
-    }
-}
-
-fn mirror(has_quorum: bool) -> (LocalStore, Arc<dyn Replica<Changes<Runner>>>) {
+fn mirror() -> (LocalStore, Arc<dyn Replica>) {
     let replica = Mutex::default();
-    let log = Arc::new(Mirror {
-        replica,
-        has_quorum,
-    });
+    let log = Arc::new(Mirror { replica });
     let store = Store::new(Arc::clone(&log)).unwrap();
     let replica = log.replica.lock().unwrap().clone().unwrap();
     (store, replica)
@@ -97,7 +101,7 @@ fn a_follower_that_has_received_nothing_has_no_state() {
     let file = directory.path().join("backup");
     create(&original, [job("a")]);
     original.backup().to_file(&file).wait().unwrap();
-    let (copy, _) = mirror(false);
+    let (copy, _) = mirror();
     assert!(!copy.view().has_state());
     let stale = copy.backup().allow_stale().to_file(&file).wait();
     assert_matches!(stale, Err(BackupError::NoState));
@@ -116,15 +120,14 @@ fn a_follower_that_has_received_nothing_has_no_state() {
 }
 
 #[test]
-fn a_leadership_an_empty_checkpoint_and_catching_up_each_give_a_state() {
-    for way in 0..3 {
-        let (copy, replica) = mirror(true);
+fn a_leadership_and_an_empty_checkpoint_each_give_a_state() {
+    for way in 0..2 {
+        let (copy, replica) = mirror();
         let mut state = copy.wait_for(Version::ZERO);
         assert!(poll(&mut state).is_pending());
         match way {
             0 => replica.lead(Term::new(1)),
-            1 => _ = replica.restore(&mut &*saved(&store())).unwrap(),
-            _ => drop(copy.view_latest().wait().unwrap()),
+            _ => _ = replica.restore(&mut &*saved(&store())).unwrap(),
         }
         replica.follow(None);
         assert_eq!(poll(&mut state), Poll::Ready(Ok(())), "way {way}");
@@ -134,7 +137,7 @@ fn a_leadership_an_empty_checkpoint_and_catching_up_each_give_a_state() {
 
 #[test]
 fn the_term_follows_the_calls_of_the_proposer() {
-    let (copy, replica) = mirror(false);
+    let (copy, replica) = mirror();
     let term = Term::new(7);
     let mut elected = Box::pin(copy.wait_for_other_term(None));
     replica.follow(None);
@@ -263,7 +266,7 @@ fn the_first_write_has_the_usual_limit_but_a_first_restore_has_not() {
 /// Regression: a loop on a removed member retried for ever.
 #[test]
 fn a_removal_ends_writes() {
-    let (copy, replica) = mirror(false);
+    let (copy, replica) = mirror();
     replica.end(AbortReason::Removed);
     assert!(
         copy.update(|tx| tx.create(job("a")))

@@ -17,7 +17,7 @@ use store_core::{
     Changes, CreateError, Event, Pending, Query, Read, Store, TransactionError, Version,
 };
 
-fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual) {
     let log = Manual::new();
     (Store::with_options(log.clone(), options()).unwrap(), log)
 }

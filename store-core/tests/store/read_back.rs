@@ -7,7 +7,7 @@ use proposer::{Loopback, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Changes, CreateError, DecodeError, Event, Meta, Object, Read as _, RuleError, Schema, Store,
+    CreateError, DecodeError, Event, Meta, Object, Read as _, RuleError, Schema, Store,
     TransactionError, schema,
 };
 
@@ -97,7 +97,7 @@ impl From<LenientJob> for Repaired {
 
 program!(After(AnyAfter: Repaired));
 
-type Log<S> = Arc<Journal<Changes<S>>>;
+type Log<S> = Arc<Journal>;
 
 fn open<S: Schema>(dir: &Path) -> Result<(Store<S>, Log<S>), StartError> {
     let log = Arc::new(Journal::open_or_create(dir, JournalOptions::default())?);

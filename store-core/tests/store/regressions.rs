@@ -8,18 +8,21 @@ use std::sync::mpsc;
 
 use crate::support::manual::Manual;
 use crate::support::*;
-use proposer::{Applied, Loopback};
+use proposer::{
+    Accepted, Applied, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Loopback,
+    Proposal, Proposer, Rejected, Replica, StartError,
+};
 use store_core::{
     AbortReason, BatchReport, Changes, CreateError, EventBatch, NoBatch, Query, Read, Store,
     TransactionError, Version, Watch,
 };
 
-fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual) {
     let log = Manual::new();
     (Store::with_options(log.clone(), options()).unwrap(), log)
 }
 
-fn manual_with(batch_changes_max: usize) -> (Store<Runner>, Manual<Changes<Runner>>) {
+fn manual_with(batch_changes_max: usize) -> (Store<Runner>, Manual) {
     let log = Manual::new();
     let mut options = options();
     options.batch_changes_max = batch_changes_max;
@@ -214,35 +217,44 @@ fn a_resumed_watch_reports_that_an_object_left_the_result() {
 }
 
 /// A loopback whose history is encoded and decoded, like that of a durable log.
-struct Recoding(Loopback<Changes<Runner>>);
+struct Recoding(Loopback);
 
-impl proposer::Proposer<Changes<Runner>> for Recoding {
-    fn start(
-        &self,
-        replica: Arc<dyn proposer::Replica<Changes<Runner>>>,
-    ) -> Result<(), proposer::StartError> {
+impl Proposer for Recoding {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.0.start(replica)
     }
-    fn propose(
-        &self,
-        proposal: proposer::Proposal<Changes<Runner>>,
-    ) -> Result<(), proposer::Rejected<Changes<Runner>>> {
-        self.0.propose(proposal)
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
+        self.0.propose(proposal, caller)
     }
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<proposer::Change<Changes<Runner>>>, proposer::HistoryError> {
-        use proposer::Payload as _;
-        let mut changes = self.0.changes_between(after, through)?;
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        let mut changes = self.0.history(after, through, bytes_max)?;
         for change in &mut changes {
-            let mut bytes = Vec::new();
-            change.payload.encode(&mut bytes);
-            change.payload = Changes::decode(&bytes).unwrap();
+            change.payload = Arc::new(change.payload.to_vec());
         }
         Ok(changes)
     }
+
+    fn limits(&self) -> Limits {
+        self.0.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        self.0.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.0.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.0.cluster()
+    }
+
     fn stop(&self) {
         self.0.stop();
     }

@@ -13,9 +13,13 @@ use std::time::{Duration, SystemTime};
 
 use crate::support::manual::Manual;
 use crate::support::*;
-use store_core::{Changes, CreateError, Read, Store, TransactionError, Version};
+use proposer::{
+    Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Proposal, Proposer,
+    Rejected, Replica, StartError,
+};
+use store_core::{CreateError, Read, Store, TransactionError, Version};
 
-fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual) {
     let log = Manual::new();
     (Store::with_options(log.clone(), options()).unwrap(), log)
 }
@@ -123,34 +127,46 @@ fn the_store_survives_a_panic_in_propose() {
 
 #[derive(Clone)]
 struct Panicking {
-    log: Manual<Changes<Runner>>,
+    log: Manual,
     panics: Arc<AtomicBool>,
 }
 
-impl proposer::Proposer<Changes<Runner>> for Panicking {
-    fn start(
-        &self,
-        replica: Arc<dyn proposer::Replica<Changes<Runner>>>,
-    ) -> Result<(), proposer::StartError> {
+impl Proposer for Panicking {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.log.start(replica)
     }
-    fn propose(
-        &self,
-        proposal: proposer::Proposal<Changes<Runner>>,
-    ) -> Result<(), proposer::Rejected<Changes<Runner>>> {
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
         assert!(
             !self.panics.swap(false, Ordering::Relaxed),
             "the user's `encode` panics"
         );
-        self.log.propose(proposal)
+        self.log.propose(proposal, caller)
     }
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<proposer::Change<Changes<Runner>>>, proposer::HistoryError> {
-        self.log.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.log.history(after, through, bytes_max)
     }
+
+    fn limits(&self) -> Limits {
+        self.log.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        self.log.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.log.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.log.cluster()
+    }
+
     fn stop(&self) {
         assert!(
             !self.panics.swap(false, Ordering::Relaxed),

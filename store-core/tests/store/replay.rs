@@ -6,19 +6,18 @@ use std::thread;
 
 use crate::support::*;
 use proposer::{
-    Change, HistoryError, Loopback, Payload as _, Proposal, Proposer, Rejected, Replica, StartError,
+    Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Loopback, Proposal,
+    Proposer, Rejected, Replica, StartError,
 };
 use store_core::{
-    Changes, Event, Followed, NoBatch, Position, Query, Read as _, ResultChange, Store,
-    Subscription, Version, Watch, WatchEnd,
+    Event, Followed, NoBatch, Position, Query, Read as _, ResultChange, Store, Subscription,
+    Version, Watch, WatchEnd,
 };
-
-type Payload = Changes<Runner>;
 
 /// A log that gives two transactions at once, as they are when they are read from disk, and tells how often it was asked.
 #[derive(Default)]
 struct Parted {
-    inner: Loopback<Payload>,
+    inner: Loopback,
     parts: AtomicUsize,
     /// What it was compacted to.
     oldest: AtomicU64,
@@ -26,20 +25,26 @@ struct Parted {
     shortens: AtomicBool,
 }
 
-impl Proposer<Payload> for Parted {
-    fn start(&self, replica: Arc<dyn Replica<Payload>>) -> Result<(), StartError> {
+impl Proposer for Parted {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.inner.start(replica)
     }
 
-    fn propose(&self, proposal: Proposal<Payload>) -> Result<(), Rejected<Payload>> {
-        self.inner.propose(proposal)
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
+        self.inner.propose(proposal, caller)
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Payload>>, HistoryError> {
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        let mut through = through;
+        if bytes_max < usize::MAX {
+            self.parts.fetch_add(1, Ordering::Relaxed);
+            through = through.min(after.next().next());
+        }
         let oldest = Version::new(self.oldest.load(Ordering::Relaxed));
         if after < oldest {
             return Err(HistoryError::Compacted {
@@ -50,27 +55,32 @@ impl Proposer<Payload> for Parted {
                 epoch: proposer::Epoch::ZERO,
             });
         }
-        let mut changes = self.inner.changes_between(after, through)?;
+        let mut changes = self.inner.history(after, through, bytes_max)?;
         for Change { payload, .. } in &mut changes {
             let mut bytes = Vec::new();
             match payload.shortened() {
                 Some(short) if self.shortens.load(Ordering::Relaxed) => short.encode(&mut bytes),
                 _ => payload.encode(&mut bytes),
             }
-            *payload = Changes::decode(&bytes).unwrap();
+            *payload = Arc::new(bytes);
         }
         Ok(changes)
     }
 
-    fn first_changes_between(
-        &self,
-        after: Version,
-        through: Version,
-        _: usize,
-    ) -> Result<Vec<Change<Payload>>, HistoryError> {
-        self.parts.fetch_add(1, Ordering::Relaxed);
-        let end = after.next().next();
-        self.changes_between(after, through.min(end))
+    fn limits(&self) -> Limits {
+        self.inner.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        self.inner.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.inner.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.inner.cluster()
     }
 
     fn stop(&self) {

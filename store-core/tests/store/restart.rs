@@ -7,11 +7,9 @@ use std::sync::Arc;
 use crate::support::*;
 use proposer::HistoryError;
 use proposer_journal::{Journal, JournalOptions};
-use store_core::{
-    Changes, Event, NoBatch, Position, Read as _, Store, Subscription, Version, Watch,
-};
+use store_core::{Event, NoBatch, Position, Read as _, Store, Subscription, Version, Watch};
 
-type Log = Arc<Journal<Changes<Runner>>>;
+type Log = Arc<Journal>;
 
 /// Opens a store whose history holds one transaction, with a journal that keeps one in memory. Older ones are read from
 /// disk.

@@ -4,13 +4,13 @@ use std::iter;
 
 use proposer::{Applied, Proposal};
 use proptest::prelude::*;
-use store_core::{Changes, Index, Read as _, Store, Subscription, Version, Watch, WriteError};
+use store_core::{Index, Read as _, Store, Subscription, Version, Watch, WriteError};
 
 use crate::support::manual::Manual;
 use crate::support::*;
 
-type Log = Manual<Changes<Runner>>;
-type Proposals = Vec<Proposal<Changes<Runner>>>;
+type Log = Manual;
+type Proposals = Vec<Proposal>;
 
 /// No table declares it, so a follower that adds it can refuse what the leader has accepted.
 const ONE_PER_PRIORITY: Index<Job, i64> =

@@ -116,7 +116,7 @@ fn a_start_has_the_state_and_the_history_of_the_writer() {
         let end = log.compact_now().unwrap().version;
         let kept = of_log.memory_entries_max as u64;
         if restore_at >= transactions {
-            let newest = log.changes_between(Version::new(end.get() - kept), end);
+            let newest = log.history(Version::new(end.get() - kept), end, usize::MAX);
             assert_eq!(newest.unwrap().len() as u64, kept);
         }
     });
@@ -125,12 +125,12 @@ fn a_start_has_the_state_and_the_history_of_the_writer() {
 /// Proposals with their encoded payloads.
 type Encoded = Vec<Proposal<Vec<u8>>>;
 
-fn encoded(proposals: &[Proposal<Changes<Runner>>]) -> Encoded {
+fn encoded(proposals: &[Proposal]) -> Encoded {
     let encode = |&Proposal {
                       id,
                       epoch,
                       ref payload,
-                  }: &Proposal<Changes<Runner>>| {
+                  }: &Proposal| {
         let mut bytes = Vec::new();
         payload.encode(&mut bytes);
         Proposal {
@@ -142,7 +142,7 @@ fn encoded(proposals: &[Proposal<Changes<Runner>>]) -> Encoded {
     proposals.iter().map(encode).collect()
 }
 
-fn replay(replica: &dyn Replica<Changes<Runner>>, encoded: &[Proposal<Vec<u8>>]) -> usize {
+fn replay(replica: &dyn Replica, encoded: &[Proposal<Vec<u8>>]) -> usize {
     let borrowed = encoded.iter().map(
         |&Proposal {
              id,
@@ -158,7 +158,7 @@ fn replay(replica: &dyn Replica<Changes<Runner>>, encoded: &[Proposal<Vec<u8>>])
 }
 
 /// Returns a store with 80 transactions in flight, and its log.
-fn writer(random: &mut Random) -> (Store<Runner>, Manual<Changes<Runner>>) {
+fn writer(random: &mut Random) -> (Store<Runner>, Manual) {
     let log = Manual::new();
     let store = Store::with_options(log.clone(), options()).unwrap();
     for _ in 0..80 {
@@ -193,7 +193,7 @@ fn a_replay_leaves_the_first_bad_transaction_to_the_log() {
         if random.one_in(4) {
             encoded[bad].payload.pop();
         }
-        let work = move |replica: &dyn Replica<_>| {
+        let work = move |replica: &dyn Replica| {
             assert_eq!(replay(replica, &encoded), bad);
             assert_eq!(replay(replica, &encoded[bad..=bad]), 0);
         };

@@ -10,11 +10,9 @@ use std::thread;
 use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{AbortReason, Applied, Incarnation, Proposal, ProposalId, Term};
-use store_core::{
-    Changes, Event, Query, Read, Store, TransactionError, UpdateError, Version, WriteTx,
-};
+use store_core::{Event, Query, Read, Store, TransactionError, UpdateError, Version, WriteTx};
 
-fn manual() -> (Store<Runner>, Manual<Changes<Runner>>) {
+fn manual() -> (Store<Runner>, Manual) {
     let (log, mut options) = (Manual::new(), options());
     options.attempts_max = 3;
     (Store::with_options(log.clone(), options).unwrap(), log)

@@ -45,7 +45,7 @@ impl Observed {
         }))
     }
 
-    fn on(log: impl proposer::Proposer<store_core::Changes<Notes>>) -> Self {
+    fn on(log: impl proposer::Proposer) -> Self {
         let options = StoreOptions {
             history_bytes_max: HISTORY,
             ..StoreOptions::default()

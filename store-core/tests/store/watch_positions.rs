@@ -9,8 +9,9 @@ use std::task::{Context, Poll, Waker};
 use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{
-    AbortReason, Applied, Change, Epoch, HistoryError, Incarnation, Payload as _, Proposal,
-    ProposalId, Proposer, Rejected, Replica, StartError, Term,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, Epoch, HistoryError, Incarnation, Key,
+    Limits, LogHealth, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica, StartError,
+    Term,
 };
 use store_core::{
     Changes, Event, Followed, NoBatch, Position, Query, Read, ResultChange, Store, StoreOptions,
@@ -206,7 +207,7 @@ fn updates_from_a_log_on_disk_have_old_objects() {
 
 /// A log whose entries were encoded and decoded.
 struct Recoded {
-    log: Vec<Proposal<Changes<Runner>>>,
+    log: Vec<Proposal>,
     oldest: Version,
 }
 
@@ -226,7 +227,7 @@ impl Recoded {
                     version: batch.version(),
                 },
                 epoch: batch.position().epoch,
-                payload: Changes::decode(&bytes).unwrap(),
+                payload: Arc::new(bytes) as _,
             });
         }
         let oldest = Version::ZERO;
@@ -246,27 +247,25 @@ impl Recoded {
     }
 }
 
-impl Proposer<Changes<Runner>> for Recoded {
-    fn start(&self, replica: Arc<dyn Replica<Changes<Runner>>>) -> Result<(), StartError> {
+impl Proposer for Recoded {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         for proposal in &self.log {
             assert_eq!(replica.apply(proposal.clone()), Applied::Accepted);
         }
         Ok(())
     }
 
-    fn propose(
-        &self,
-        proposal: Proposal<Changes<Runner>>,
-    ) -> Result<(), Rejected<Changes<Runner>>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         let reason = AbortReason::Stopped;
         Err(Rejected { proposal, reason })
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Changes<Runner>>>, HistoryError> {
+        _: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
         if after < self.oldest {
             return Err(HistoryError::Compacted {
                 asked: after,
@@ -284,6 +283,27 @@ impl Proposer<Changes<Runner>> for Recoded {
         Ok(changes
             .filter(|change| change.version > after && change.version <= through)
             .collect())
+    }
+
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: None,
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: None,
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        LogHealth::default()
+    }
+
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
     }
 
     fn stop(&self) {}

@@ -15,7 +15,7 @@ use proposer::Key;
 use proposer_journal::Journal;
 use proposer_journal::internal::{Mode, Vault};
 use proposer_raft::Raft;
-use store_core::{Changes, Store, Watch, WriteTx};
+use store_core::{Store, Watch, WriteTx};
 use store_objects::Orchestration;
 use store_objects::wire::Cluster;
 use tokio::sync::Mutex;
@@ -88,8 +88,8 @@ pub fn mark_seen(tx: &mut WriteTx<'_, Orchestration>, seen: &[u8]) -> Result<(),
 /// The log that owns the directory.
 #[derive(Debug)]
 pub enum Log {
-    Own(Arc<Journal<Changes<Orchestration>>>),
-    Shared(Arc<Raft<Changes<Orchestration>>>),
+    Own(Arc<Journal>),
+    Shared(Arc<Raft>),
 }
 
 #[derive(Debug)]

@@ -8,7 +8,6 @@ use std::time::Duration;
 use controlapi_authority::{Credentials, MANAGER};
 use futures_util::future::BoxFuture;
 use proposer_raft::{Leadership, Raft};
-use store_core::Changes;
 use store_objects::Orchestration;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -47,7 +46,7 @@ pub struct Cluster {
 /// The log that the managers share, as this one sees it.
 #[derive(Clone, Debug)]
 pub struct Member {
-    pub log: Arc<Raft<Changes<Orchestration>>>,
+    pub log: Arc<Raft>,
     pub tls: Tls,
     at_start: Advertised,
     advertised: watch::Sender<Advertised>,
@@ -110,7 +109,7 @@ pub struct ConnectError {
 
 impl Cluster {
     /// Returns the cluster of a member of a log.
-    pub fn of(log: Arc<Raft<Changes<Orchestration>>>, tls: Tls, advertised: Advertised) -> Self {
+    pub fn of(log: Arc<Raft>, tls: Tls, advertised: Advertised) -> Self {
         let leadership = log.leadership();
         let cluster = Self {
             alone: Default::default(),

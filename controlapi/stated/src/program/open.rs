@@ -27,7 +27,7 @@ use stated_manager::tls::{self, Tls};
 use stated_manager::transport::{MemberTransport, WAITING_MAX};
 use stated_manager::{Manager, certificate_file};
 use stated_net::remote::{Remote, accept_members};
-use store_core::{Changes, Query, Read as _, Store, StoreOptions};
+use store_core::{Query, Read as _, Store, StoreOptions};
 use store_objects::wire::{Node, Shared};
 use store_objects::{Id, IdSource, Orchestration};
 use tokio::runtime::Runtime;
@@ -44,7 +44,7 @@ const HISTORY_ENTRIES_MAX: usize = 1_000;
 const HISTORY_BYTES_MAX: usize = 16 << 20;
 
 /// The log of a server without a remote port. Three times as fast as a cluster of one, if one client writes.
-pub(super) type OwnLog = Arc<Journal<Changes<Orchestration>>>;
+pub(super) type OwnLog = Arc<Journal>;
 
 /// An open store, and the managers that share it.
 pub(super) struct Opened {

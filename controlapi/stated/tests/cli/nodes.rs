@@ -6,7 +6,7 @@ use std::sync::PoisonError;
 use proposer_journal::{Journal, JournalOptions};
 use serde_json::{Value, json};
 use stated_testing::{STARTING, Stated};
-use store_core::{Changes, Kind, Store};
+use store_core::{Kind, Store};
 use store_objects::Orchestration;
 use store_objects::wire::node_status::State;
 use store_objects::wire::{Node, NodeDescription, NodeRole, NodeSpec, NodeStatus, Shared};
@@ -37,8 +37,7 @@ fn node(name: &str, role: NodeRole) -> Node {
 /// Writes a state that contains these objects.
 pub(crate) fn write<O: Kind<Orchestration> + Clone>(state_dir: &Path, objects: Vec<O>) {
     let _no_process_starts = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
-    let journal: Journal<Changes<Orchestration>> =
-        Journal::open_or_create(state_dir, JournalOptions::default()).unwrap();
+    let journal: Journal = Journal::open_or_create(state_dir, JournalOptions::default()).unwrap();
     let store = Store::new(journal).unwrap();
     for object in objects {
         store.update(|tx| tx.create(object.clone())).unwrap();

@@ -4,8 +4,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use controlapi_rpc::watch_server::Watch;
 use proposer::{
-    AbortReason, Applied, Change, HistoryError, Incarnation, Loopback, Payload as _, Proposal,
-    ProposalId, Proposer, Rejected, Replica, StartError, Tail, Term,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, HistoryError, Incarnation, Key,
+    Limits, LogHealth, Loopback, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica,
+    StartError, Tail, Term,
 };
 use stated::{Shutdown, WatchService, shutdown};
 use store_core::{Changes, Store, StoreOptions, Version, WriteError, WriteTx};
@@ -24,32 +25,54 @@ type Messages = <WatchService as Watch>::WatchStream;
 /// The log of a follower. It has only what the test passes on, and no old objects.
 #[derive(Default)]
 struct FollowerLog {
-    replica: OnceLock<Arc<dyn Replica<Payload>>>,
-    tail: Mutex<Option<Tail<Payload>>>,
+    replica: OnceLock<Arc<dyn Replica>>,
+    tail: Mutex<Option<Tail>>,
 }
 
-impl Proposer<Payload> for FollowerLog {
-    fn start(&self, replica: Arc<dyn Replica<Payload>>) -> Result<(), StartError> {
+impl Proposer for FollowerLog {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.replica.get_or_init(|| replica);
         Ok(())
     }
 
-    fn propose(&self, proposal: Proposal<Payload>) -> Result<(), Rejected<Payload>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         let reason = AbortReason::NotLeader { leader: None };
         Err(Rejected { proposal, reason })
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Payload>>, HistoryError> {
+        _: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
         self.tail
             .lock()
             .unwrap()
             .as_ref()
             .unwrap()
             .between(after, through)
+    }
+
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: None,
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: None,
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        LogHealth::default()
+    }
+
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
     }
 
     fn stop(&self) {}

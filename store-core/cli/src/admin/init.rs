@@ -5,7 +5,6 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Instant;
 
-use proposer::Payload;
 use proposer_raft::Raft;
 
 use crate::admin::client::{self, upload};
@@ -43,11 +42,7 @@ pub(crate) fn request(socket: &Path, backup: Option<&Path>) -> Result<String> {
 }
 
 /// Founds the cluster. A command that has ended takes no message, which cancels its request.
-pub(super) fn carry_out<T: Payload>(
-    raft: &Raft<T>,
-    has_backup: bool,
-    stream: &UnixStream,
-) -> io::Result<()> {
+pub(super) fn carry_out(raft: &Raft, has_backup: bool, stream: &UnixStream) -> io::Result<()> {
     if has_backup {
         message::send(stream, &Answer::Ready)?;
     }

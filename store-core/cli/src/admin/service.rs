@@ -126,7 +126,7 @@ impl Write for Pieces {
 }
 
 #[cfg(feature = "raft")]
-impl<T: proposer::Payload> Member for std::sync::Arc<proposer_raft::Raft<T>> {
+impl Member for std::sync::Arc<proposer_raft::Raft> {
     fn found(&self, has_backup: bool, stream: &UnixStream) -> io::Result<()> {
         crate::admin::init::carry_out(self, has_backup, stream)
     }

@@ -72,7 +72,7 @@ impl<S: Schema> AdminSocket<S> {
 
     /// Also offers `member` and `hand-over`. Pass the member that the store runs on. Needs the feature `raft`.
     #[cfg(feature = "raft")]
-    pub fn member(mut self, raft: &Arc<proposer_raft::Raft<store_core::Changes<S>>>) -> Self {
+    pub fn member(mut self, raft: &Arc<proposer_raft::Raft>) -> Self {
         self.0.member = Some(Box::new(Arc::clone(raft)));
         self
     }

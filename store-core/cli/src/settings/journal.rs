@@ -8,7 +8,7 @@ use proposer::Key;
 use proposer_journal::Journal;
 use proposer_journal::internal::{StoppedDir, Vault, has_data, has_log};
 use store_core::internal::offline::{DroppedFields, dropped_from_first_backup, load_inspected};
-use store_core::{Changes, Schema, Store};
+use store_core::{Schema, Store};
 
 use crate::creation::{Creation, IF_MISSING, SALVAGE};
 use crate::fields::ON_LOAD;
@@ -17,17 +17,15 @@ use crate::settings::values::expect_plain_dir;
 use crate::settings::{StoreSettings, key_of};
 use crate::{Result, input};
 
-type Log<S> = Journal<Changes<S>>;
-
 pub(super) fn open<S: Schema>(
     settings: &StoreSettings,
     dir: &Path,
-) -> Result<(Store<S>, Arc<Log<S>>)> {
+) -> Result<(Store<S>, Arc<Journal>)> {
     if !has_journal(settings, dir)? {
         let dir = dir.display();
         return Err(format!("{dir}: there is no journal here; check the path, and that its volume is mounted. {IF_MISSING}").into());
     }
-    let journal = Arc::new(lock::<S>(settings, dir)?);
+    let journal = Arc::new(lock(settings, dir)?);
     let store = match settings.start(Arc::clone(&journal)) {
         Err(error) if error.is_damage() => return Err(format!("{error}. {SALVAGE}").into()),
         started => started?,
@@ -55,7 +53,7 @@ pub(super) fn init<S: Schema>(
         .transpose()?;
     let damaged = from.filter(|from| input::is_dir(from));
     let of_salvage = damaged.map(|it| dropped_by_salvage::<S>(it, key_of(settings)));
-    let journal = lock::<S>(settings, dir)?;
+    let journal = lock(settings, dir)?;
     // Another `init` may have held the lock.
     expect_no_data(settings, dir)?;
     let journal = Arc::new(match (from, backup) {
@@ -83,13 +81,13 @@ pub(super) fn init<S: Schema>(
 
 /// Rehearses a salvage. The real one reports its errors.
 fn dropped_by_salvage<S: Schema>(dir: &Path, key: Option<&Key>) -> DroppedFields {
-    let (_, _, dropped) = load_inspected::<S, _>(ON_LOAD, |replica, decode| {
-        StoppedDir::open(dir, key)?.salvage_journal(replica, decode, None)
+    let (_, _, dropped) = load_inspected::<S, _>(ON_LOAD, |replica| {
+        StoppedDir::open(dir, key)?.salvage_journal(replica, None)
     });
     dropped
 }
 
-fn lock<S: Schema>(settings: &StoreSettings, dir: &Path) -> Result<Log<S>> {
+fn lock(settings: &StoreSettings, dir: &Path) -> Result<Journal> {
     let vault = Vault::open(dir, settings.options.key.as_ref(), &[])?;
     Ok(Journal::in_vault(vault, settings.options.journal.clone())?)
 }

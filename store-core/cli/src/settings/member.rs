@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use proposer::Payload;
 use proposer_journal::internal::has_log;
 use proposer_raft::{ClusterId, IdentityFiles, MemberId, Raft, RaftBuilder, Storage};
 
@@ -49,7 +48,7 @@ impl<'a> Member<'a> {
         }
     }
 
-    fn builder<T: Payload>(&self) -> Result<RaftBuilder<T>> {
+    fn builder(&self) -> Result<RaftBuilder> {
         let no_address = || {
             format!(
                 "this member has no address; set {}",
@@ -77,7 +76,7 @@ impl<'a> Member<'a> {
     }
 
     /// Returns a member that continues with its data, or waits.
-    pub(super) fn open<T: Payload>(&self, settings: &StoreSettings) -> Result<Raft<T>> {
+    pub(super) fn open(&self, settings: &StoreSettings) -> Result<Raft> {
         let mut builder = self.builder()?.options(settings.options.raft.clone());
         if let Some(key) = &settings.options.key {
             builder = builder.key(key);

@@ -11,7 +11,7 @@ use std::{env, fmt};
 use futures_channel::oneshot;
 use proposer::internal::threads;
 use proposer_journal::Journal;
-use store_core::{Changes, Schema, Store};
+use store_core::{Schema, Store};
 
 use crate::admin::{AdminServer, AdminSocket, with_settings};
 use crate::place::OpenPlace;
@@ -148,21 +148,21 @@ impl<S: Schema> OpenStore<S> {
 
     /// Returns the log if it is a journal, for calls such as `compact_now`.
     #[must_use]
-    pub fn journal(&self) -> Option<&Journal<Changes<S>>> {
+    pub fn journal(&self) -> Option<&Journal> {
         self.log.downcast_ref()
     }
 
     /// Returns the log if it is in PostgreSQL. Needs the feature `postgres`.
     #[cfg(feature = "postgres")]
     #[must_use]
-    pub fn postgres(&self) -> Option<&proposer_postgres::Postgres<Changes<S>>> {
+    pub fn postgres(&self) -> Option<&proposer_postgres::Postgres> {
         self.log.downcast_ref()
     }
 
     /// Returns the log if it is a member. Needs the feature `raft`.
     #[cfg(feature = "raft")]
     #[must_use]
-    pub fn raft(&self) -> Option<&proposer_raft::Raft<Changes<S>>> {
+    pub fn raft(&self) -> Option<&proposer_raft::Raft> {
         self.log.downcast_ref()
     }
 }

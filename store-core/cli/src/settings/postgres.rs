@@ -10,15 +10,13 @@ use std::time::Duration;
 use proposer::{DatabaseProblem, StartError};
 use proposer_postgres::{Database, Postgres, PostgresOptions, probe};
 use store_core::internal::offline::dropped_from_first_backup;
-use store_core::{Changes, Schema, Store};
+use store_core::{Schema, Store};
 
 use crate::creation::{Creation, IF_MISSING};
 use crate::place::Place;
 use crate::settings::StoreSettings;
 use crate::settings::values::{expect_plain_name, line};
 use crate::{Result, input};
-
-type Log<S> = Arc<Postgres<Changes<S>>>;
 
 /// The tokens of providers have a few kilobytes.
 const PASSWORD_BYTES_MAX: usize = 64 << 10;
@@ -32,7 +30,7 @@ pub(super) fn chosen(settings: &StoreSettings, url: &str) -> Result<Database> {
 pub(super) fn open<S: Schema>(
     settings: &StoreSettings,
     url: &str,
-) -> Result<(Store<S>, Log<S>, Place)> {
+) -> Result<(Store<S>, Arc<Postgres>, Place)> {
     let schema = schema(settings, url)?;
     let database = database(settings, url, schema)?;
     let log = Arc::new(database.open());

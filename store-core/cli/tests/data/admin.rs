@@ -13,11 +13,11 @@ use proposer_raft::testing::{TestCluster, TestMember};
 use proposer_raft::{RaftBuilder, RaftOptions};
 use serde_json::{Value, json};
 use store_cli::{AdminCommand, AdminServer, AdminSocket};
-use store_core::{Changes, Store, check_backup};
+use store_core::{Store, check_backup};
 
 use crate::support::{Site, Tables, add, assert_has, fill};
 
-type Member = TestMember<Changes<Tables>, Store<Tables>>;
+type Member = TestMember<Store<Tables>>;
 
 fn bytes(socket: &Path, line: &str) -> Result<Vec<u8>, String> {
     let (command, mut out) = (

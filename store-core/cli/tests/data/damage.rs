@@ -15,13 +15,13 @@ use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::RaftBuilder;
 use proposer_raft::testing::TestCluster;
 use proposer_testing::is_linux_or_skip;
-use store_core::{Changes, Digest, Position, Store, Watch};
+use store_core::{Digest, Position, Store, Watch};
 
 use crate::support::*;
 
 const COMMAND: &str = "cargo test --workspace --test data damage";
 
-type Log = Journal<Changes<Tables>>;
+type Log = Journal;
 
 /// A stopped journal that has compacted, and all its states.
 struct History {
@@ -293,7 +293,7 @@ fn the_advice_for_a_lone_member_leads_to_its_intact_writes() {
         .unwrap();
     let export = site.run::<Tables>(&format!("export --at {version} data"));
     site.import::<Tables>(export.unwrap()).unwrap();
-    let restore = |it: RaftBuilder<_>| {
+    let restore = |it: RaftBuilder| {
         it.dir(site.path("new"))
             .backup(site.path("new.backup"))
             .bootstrap()

@@ -190,7 +190,10 @@ fn the_key_the_options_and_the_quota_apply() {
             .value,
         now
     );
-    assert_eq!(open.journal().unwrap().payload_bytes_max(), Some(7_777));
+    assert_eq!(
+        open.journal().unwrap().limits().payload_bytes_max,
+        Some(7_777)
+    );
     assert!(open.raft().is_none() && open.postgres().is_none() && site.path("socket").exists());
     drop(open);
     assert!(!site.path("socket").exists());
@@ -275,7 +278,7 @@ fn a_killed_init_founds_nothing_and_can_be_repeated() {
         "with 6 objects",
     );
     assert_eq!(open.store().view().digest(), store.view().digest());
-    assert_eq!(open.raft().unwrap().payload_bytes_max(), Some(7_777));
+    assert_eq!(open.raft().unwrap().limits().payload_bytes_max, Some(7_777));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! A command deletes a cascade at once if that fits beside its receipt, and otherwise in portions.
 
 use proposer::testing::Minimal;
-use proposer::{AnyProposer, Loopback};
+use proposer::{Loopback, Proposer};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, ReferenceError, Store, StoreOptions, WriteTx, schema};
 use store_service::{Commands, ExecuteError, Receipt, RequestId, StoreRefusal, TypedCommand};
@@ -44,12 +44,12 @@ impl TypedCommand for Delete {
 async fn a_cascade_in_a_command_commits_or_is_too_large_at_every_size() {
     for nodes in 1..40 {
         for (log, transaction_changes_max) in [
-            (AnyProposer::new(Loopback::new()), 12),
+            (Box::new(Loopback::new()) as Box<dyn Proposer>, 12),
             (
-                AnyProposer::new(Loopback::new().with_payload_bytes_max(1_200)),
+                Box::new(Loopback::new().with_payload_bytes_max(1_200)),
                 1_000,
             ),
-            (AnyProposer::new(Minimal::new(1_200)), 1_000),
+            (Box::new(Minimal::new(1_200)), 1_000),
         ] {
             let options = StoreOptions {
                 transaction_changes_max,

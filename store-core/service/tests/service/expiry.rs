@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
 
 use proposer::testing::{Minimal, Random, for_each_seed};
-use proposer::{AnyProposer, DropOutcome, Fault, Faulty, Plan, Term};
+use proposer::{DropOutcome, Fault, Faulty, Plan, Proposer, Term};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Change, Changes, Checked, Event, Expires as _, Meta, Object, Query, Read as _, RuleError,
-    Rules, Schema, StateView, Store, StoreOptions, Watch, WatchEnd, schema,
+    Change, Checked, Event, Expires as _, Meta, Object, Query, Read as _, RuleError, Rules, Schema,
+    StateView, Store, StoreOptions, Watch, WatchEnd, schema,
 };
 use store_service::{TestClock, expire, expire_with_grace};
 use tokio::runtime::Builder;
@@ -67,9 +67,9 @@ fn session(id: u64, until: Option<SystemTime>) -> Session {
 struct World {
     clock: TestClock,
     clock_reads: Arc<AtomicUsize>,
-    log: Arc<Faulty<AnyProposer<Changes<Sessions>>, Changes<Sessions>>>,
+    log: Arc<Faulty<Box<dyn Proposer>>>,
     /// `None` if the log has only the required methods.
-    member: Option<Arc<Member<Sessions>>>,
+    member: Option<Arc<Member>>,
     store: Store<Sessions>,
     terms: u64,
 }
@@ -78,7 +78,7 @@ impl World {
     fn new(plan: Plan) -> Self {
         let member = Arc::new(Member::new(Vec::new()));
         Self::on(
-            AnyProposer::new(Arc::clone(&member)),
+            Box::new(Arc::clone(&member)),
             Some(member),
             plan,
             StoreOptions::default(),
@@ -88,7 +88,7 @@ impl World {
     /// Returns a world whose log has no cluster, and takes few objects in one transaction.
     fn minimal(plan: Plan) -> Self {
         Self::on(
-            AnyProposer::new(Minimal::new(2_000)),
+            Box::new(Minimal::new(2_000)),
             None,
             plan,
             StoreOptions::default(),
@@ -101,17 +101,12 @@ impl World {
             transaction_changes_max: 8,
             ..StoreOptions::default()
         };
-        Self::on(
-            AnyProposer::new(Minimal::new(100_000)),
-            None,
-            Plan::none(),
-            options,
-        )
+        Self::on(Box::new(Minimal::new(100_000)), None, Plan::none(), options)
     }
 
     fn on(
-        log: AnyProposer<Changes<Sessions>>,
-        member: Option<Arc<Member<Sessions>>>,
+        log: Box<dyn Proposer>,
+        member: Option<Arc<Member>>,
         plan: Plan,
         options: StoreOptions,
     ) -> Self {

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::member::Member;
 use crate::support::*;
 
-pub(crate) fn following(errors: Vec<ForwardError>) -> (Store<Tables>, Arc<Member<Tables>>) {
+pub(crate) fn following(errors: Vec<ForwardError>) -> (Store<Tables>, Arc<Member>) {
     let log = Arc::new(Member::new(errors));
     let options = StoreOptions {
         clock: Arc::new(|| SystemTime::UNIX_EPOCH),
@@ -21,9 +21,7 @@ pub(crate) fn following(errors: Vec<ForwardError>) -> (Store<Tables>, Arc<Member
     (Store::with_options(Arc::clone(&log), options).unwrap(), log)
 }
 
-fn follower(
-    errors: Vec<ForwardError>,
-) -> (Store<Tables>, Commands<Increment>, Arc<Member<Tables>>) {
+fn follower(errors: Vec<ForwardError>) -> (Store<Tables>, Commands<Increment>, Arc<Member>) {
     let (store, log) = following(errors);
     let mut options = CommandOptions::default();
     options.receipts_max = 2;

@@ -7,13 +7,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
 
 use proposer::{
-    Change, HistoryError, Loopback, Payload as _, Proposal, Proposer, Rejected, Replica, StartError,
+    Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Loopback, Proposal,
+    Proposer, Rejected, Replica, StartError,
 };
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    AbortReason, Changes, EachError, FailedItem, ItemError, Meta, Object, Query, Read as _, Schema,
-    Store, TransactionError, Version, WriteTx, schema,
+    AbortReason, EachError, FailedItem, ItemError, Meta, Object, Query, Read as _, Schema, Store,
+    TransactionError, Version, WriteTx, schema,
 };
 use store_service::{
     Commands, ExecuteError, Receipt, RequestId, StoreRefusal, TypedCommand, expire,
@@ -184,14 +185,14 @@ fn only_one_deleted_object_is_exempt() {
 }
 
 /// A user's log that counts all bytes, and whose limit can be lowered.
-struct Strict(Loopback<Changes<Next>>, AtomicUsize);
+struct Strict(Loopback, AtomicUsize);
 
-impl Proposer<Changes<Next>> for Strict {
-    fn start(&self, replica: Arc<dyn Replica<Changes<Next>>>) -> Result<(), StartError> {
+impl Proposer for Strict {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.0.start(replica)
     }
 
-    fn propose(&self, proposal: Proposal<Changes<Next>>) -> Result<(), Rejected<Changes<Next>>> {
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
         let (size, max) = (
             proposal.payload.encoded_len(),
             self.1.load(Ordering::Relaxed),
@@ -200,15 +201,32 @@ impl Proposer<Changes<Next>> for Strict {
             let reason = AbortReason::TooLarge { size, max };
             return Err(Rejected { proposal, reason });
         }
-        self.0.propose(proposal)
+        self.0.propose(proposal, caller)
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Changes<Next>>>, HistoryError> {
-        self.0.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.0.history(after, through, bytes_max)
+    }
+
+    fn limits(&self) -> Limits {
+        self.0.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        self.0.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.0.key()
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        self.0.cluster()
     }
 
     fn stop(&self) {

@@ -3,16 +3,16 @@
 use std::sync::{Arc, Mutex, Weak};
 
 use proposer::{
-    Change, Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, HistoryError, Loopback,
-    Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
+    Accepted, Caller, Change, Cluster, ClusterFuture, ClusterStats, Confirmation, ForwardError,
+    Handler, HistoryError, Key, Limits, LogHealth, Loopback, Proposal, Proposer, Quorum, Rejected,
+    Replica, StartError, Term, Version,
 };
-use store_core::{Changes, Schema};
 use tokio::sync::watch;
 
-pub(crate) struct Member<S: Schema> {
+pub(crate) struct Member {
     /// The term that this member leads. At first, it follows.
     pub(crate) term: watch::Sender<Option<Term>>,
-    log: Loopback<Changes<S>>,
+    log: Loopback,
     /// The newest handler plays the leader.
     handler: Mutex<Option<Weak<dyn Handler>>>,
     /// The errors of the next requests, last first. Lost requests reach the handler.
@@ -21,7 +21,7 @@ pub(crate) struct Member<S: Schema> {
     pub(crate) traffic: Arc<Mutex<Vec<u8>>>,
 }
 
-impl<S: Schema> Member<S> {
+impl Member {
     pub(crate) fn new(errors: Vec<ForwardError>) -> Self {
         Self {
             term: watch::Sender::default(),
@@ -38,21 +38,34 @@ impl<S: Schema> Member<S> {
     }
 }
 
-impl<S: Schema> Proposer<Changes<S>> for Member<S> {
-    fn start(&self, replica: Arc<dyn Replica<Changes<S>>>) -> Result<(), StartError> {
+impl Proposer for Member {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.log.start(replica)
     }
 
-    fn propose(&self, proposal: Proposal<Changes<S>>) -> Result<(), Rejected<Changes<S>>> {
-        self.log.propose(proposal)
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
+        self.log.propose(proposal, caller)
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Changes<S>>>, HistoryError> {
-        self.log.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.log.history(after, through, bytes_max)
+    }
+
+    fn limits(&self) -> Limits {
+        self.log.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        self.log.health()
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.log.key()
     }
 
     fn cluster(&self) -> Option<&dyn Cluster> {
@@ -64,9 +77,24 @@ impl<S: Schema> Proposer<Changes<S>> for Member<S> {
     }
 }
 
-impl<S: Schema> Cluster for Member<S> {
+/// No other member can take over, so each answer is immediate.
+impl Quorum for Member {
+    fn confirm(&self, _: Term, confirmation: Confirmation) {
+        confirmation.answer(Ok(()));
+    }
+
+    fn raise_term(&self, _: Term, confirmation: Confirmation) {
+        confirmation.answer(Ok(()));
+    }
+}
+
+impl Cluster for Member {
     fn leading_term(&self) -> Option<Term> {
         *self.term.borrow()
+    }
+
+    fn has_state(&self) -> bool {
+        true
     }
 
     fn changed(&self) -> ClusterFuture<()> {

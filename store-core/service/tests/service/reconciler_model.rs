@@ -102,7 +102,7 @@ struct Model {
 
 struct World {
     store: Store<Tables>,
-    log: Arc<Member<Tables>>,
+    log: Arc<Member>,
     clock: Clock,
     status: Status,
     /// A lag takes longer than all other steps together.

@@ -6,9 +6,7 @@ use std::time::{Duration, SystemTime};
 use proposer::Proposer;
 use proposer::testing::Minimal;
 use serde::{Deserialize, Serialize};
-use store_core::{
-    Changes, Meta, Object, Read as _, Schema, Store, StoreOptions, Version, WriteTx, schema,
-};
+use store_core::{Meta, Object, Read as _, Schema, Store, StoreOptions, Version, WriteTx, schema};
 use store_service::{ExecuteError, Receipt, Refusal, RequestId, TypedCommand};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
@@ -90,7 +88,7 @@ pub(crate) fn store() -> Store<Tables> {
 }
 
 /// Opens a store whose clock is a day ahead.
-pub(crate) fn open(log: impl Proposer<Changes<Tables>>) -> Store<Tables> {
+pub(crate) fn open(log: impl Proposer) -> Store<Tables> {
     let options = StoreOptions {
         transaction_changes_max: 100,
         clock: Arc::new(|| SystemTime::now() + Duration::from_hours(24)),

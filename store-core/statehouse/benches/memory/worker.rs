@@ -14,7 +14,6 @@ use std::{env, hint};
 use clap::Parser as _;
 use statehouse::cli::DataCommand;
 use statehouse::prelude::*;
-use statehouse::store::Changes;
 
 use crate::record::{self, Record, Tables};
 use crate::{Result, SHORT_NOTE};
@@ -124,7 +123,7 @@ fn idle() -> Result {
     Ok(())
 }
 
-fn serve_store(store: &Store<Tables>, raft: Option<&Raft<Changes<Tables>>>) -> Result {
+fn serve_store(store: &Store<Tables>, raft: Option<&Raft>) -> Result {
     println!("0");
     for request in io::stdin().lines() {
         let memory = || store.view().memory::<Record>();
@@ -148,7 +147,7 @@ fn serve_store(store: &Store<Tables>, raft: Option<&Raft<Changes<Tables>>>) -> R
     process::exit(0)
 }
 
-fn act(store: &Store<Tables>, raft: Option<&Raft<Changes<Tables>>>, action: &[&str]) -> Result {
+fn act(store: &Store<Tables>, raft: Option<&Raft>, action: &[&str]) -> Result {
     match action {
         ["load", objects, note_bytes] => {
             record::load(store, objects.parse()?, note_bytes.parse()?)?;

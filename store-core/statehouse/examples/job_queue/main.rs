@@ -102,7 +102,7 @@ async fn play(many: usize) -> Result<(), Failure> {
     assert_eq!(store.view_latest().await?.len::<Job>(), 3);
     println!("the large tenant is deleted");
 
-    let from_backup = move |_, member: RaftBuilder<_>| member.backup(&file).backup_key(&key);
+    let from_backup = move |_, member: RaftBuilder| member.backup(&file).backup_key(&key);
     let restored = TestCluster::start_with(3, from_backup, Store::<queue::Tables>::new);
     assert_eq!(restored.leader().store.view().digest(), saved.digest);
     println!("a new cluster from the backup has all jobs again");

@@ -7,8 +7,8 @@ use std::thread::{self, ThreadId};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, Applied, CompactionLimit, LogPosition, Outcome, Peer, Proposal, Proposer as _,
-    Replica, RestoreError, Term,
+    AbortReason, Applied, CompactionLimit, DecodeError, LogPosition, Outcome, Payload, Peer,
+    Proposal, Proposer as _, Replica, RestoreError, Term,
 };
 use proposer_postgres::Postgres;
 use statehouse::prelude::*;
@@ -17,11 +17,9 @@ use tokio::runtime::Runtime;
 use crate::ledger::{Ledger, write};
 use crate::support::{calm, latest, site, until};
 
-fn update(log: &Postgres<Blob>, recorder: &Recorder, seed: u64) -> End {
-    let mut id = None;
-    log.commit_on_this_thread(&mut || id = Some(recorder.submit(log, Blob::new(seed, 10))));
-    id.unwrap()
-        .map_or_else(End::Rejected, |id| recorder.wait(id))
+fn update(log: &Postgres, recorder: &Recorder, seed: u64) -> End {
+    let id = recorder.submit_blocking(log, Blob::new(seed, 10));
+    id.map_or_else(End::Rejected, |id| recorder.wait(id))
 }
 
 #[test]
@@ -48,17 +46,21 @@ fn only_a_caller_outside_of_a_runtime_commits_on_its_own_thread() {
 struct Hooked {
     recorder: Arc<Recorder>,
     caller: ThreadId,
-    log: Weak<Postgres<Blob>>,
+    log: Weak<Postgres>,
     panics: bool,
 }
 
-impl Replica<Blob> for Hooked {
-    fn apply(&self, proposal: Proposal<Blob>) -> Applied {
+impl Replica for Hooked {
+    fn apply(&self, proposal: Proposal) -> Applied {
         if thread::current().id() == self.caller {
             assert!(!self.panics, "a test");
             self.log.upgrade().unwrap().stop();
         }
         self.recorder.apply(proposal)
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        self.recorder.decode(bytes)
     }
 
     fn settle(&self, outcome: Outcome) {

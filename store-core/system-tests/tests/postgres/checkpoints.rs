@@ -102,13 +102,13 @@ fn a_watch_resumes_from_the_table_on_a_new_instance() {
         written
     );
     for (at, after) in written.iter().enumerate() {
-        let changes = other.changes_between(*after, written[4]).unwrap();
+        let changes = other.history(*after, written[4], usize::MAX).unwrap();
         assert_eq!(
             changes.iter().map(|it| it.version).collect::<Vec<_>>(),
             written[at + 1..]
         );
     }
-    let oldest = || match other.changes_between(start.version, written[4]) {
+    let oldest = || match other.history(start.version, written[4], usize::MAX) {
         Err(HistoryError::Compacted { oldest, .. }) => oldest,
         other => panic!("{:?}", other.map(drop)),
     };

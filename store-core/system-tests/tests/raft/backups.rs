@@ -62,7 +62,7 @@ fn a_backup_of_a_follower_founds_a_cluster_once() {
 
     for count in [1, 3] {
         let (base, given) = (dir.path().join(count.to_string()), file.clone());
-        let configure = move |id: MemberId, member: proposer_raft::RaftBuilder<_>| {
+        let configure = move |id: MemberId, member: proposer_raft::RaftBuilder| {
             let member = member.dir(base.join(id.to_string())).key(&key(1));
             if id <= TWO {
                 member.backup(&given)
@@ -80,7 +80,9 @@ fn a_backup_of_a_follower_founds_a_cluster_once() {
                 .store
                 .watch_from(seen, Watch::everything())
                 .unwrap_err();
-            let logged = member.raft.changes_between(Version::ZERO, first.version());
+            let logged = member
+                .raft
+                .history(Version::ZERO, first.version(), usize::MAX);
             logged.expect_err("the backup is not in the log");
         }
         assert_eq!(new.create("after the backup"), first.version().next());

@@ -4,19 +4,19 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use proposer::{
-    AbortReason, Applied, LogPosition, Outcome, Peer, Proposal, Proposer as _, Replica,
-    RestoreError, Term,
+    AbortReason, Applied, DecodeError, LogPosition, Outcome, Payload, Peer, Proposal,
+    Proposer as _, Replica, RestoreError, Term,
 };
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Raft};
-use store_core::{Changes, Store};
+use store_core::Store;
 
 use crate::support::*;
 
 #[derive(Default)]
 struct Calls(Mutex<Vec<&'static str>>);
 
-impl Replica<Changes<Jobs>> for Calls {
+impl Replica for Calls {
     fn begin_catch_up(&self) {
         self.0.lock().unwrap().push("begin");
     }
@@ -26,8 +26,12 @@ impl Replica<Changes<Jobs>> for Calls {
         Ok(())
     }
 
-    fn apply(&self, _: Proposal<Changes<Jobs>>) -> Applied {
+    fn apply(&self, _: Proposal) -> Applied {
         Applied::Accepted
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        Ok(Arc::new(bytes.to_vec()))
     }
 
     fn settle(&self, _: Outcome) {}

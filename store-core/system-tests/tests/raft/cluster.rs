@@ -187,7 +187,7 @@ fn a_follower_that_is_far_behind_gets_a_checkpoint() {
     let node = cluster.join(THREE);
     let late = cluster.create("late");
     cluster.assert_agreement(late);
-    let history = |after, through| node.raft.changes_between(after, through);
+    let history = |after, through| node.raft.history(after, through, usize::MAX);
     history(Version::ZERO, late).expect_err("it got no log");
     // It comes back after the log has moved on.
     cluster.cut_off(THREE);

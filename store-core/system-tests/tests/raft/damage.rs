@@ -12,7 +12,7 @@ use proposer::{Key, StartError};
 use proposer_journal::internal::ADVICE;
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Raft, RaftBuilder, RaftOptions, Storage};
-use store_core::{Changes, Read as _, Store};
+use store_core::{Read as _, Store};
 
 use crate::support::*;
 
@@ -88,7 +88,7 @@ fn storage(dir: &Path, key: Option<&Key>) -> Result<Storage, StartError> {
     )
 }
 
-type Log = Arc<Raft<Changes<Jobs>>>;
+type Log = Arc<Raft>;
 
 fn start(dir: &Path, key: Option<&Key>) -> Result<(Store<Jobs>, Log), StartError> {
     let member = Raft::builder(ONE).transport(InProcess::new().member("member-1"));

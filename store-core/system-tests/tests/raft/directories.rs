@@ -7,12 +7,12 @@ use std::path::Path;
 use proposer::Loopback;
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Key, MemberId, Raft, RaftBuilder, StartError, Storage};
-use store_core::{Changes, Read as _, Store};
+use store_core::{Read as _, Store};
 
 use crate::support::*;
 
-type Builder = RaftBuilder<Changes<Jobs>>;
-type Finish = fn(Builder) -> Result<Raft<Changes<Jobs>>, StartError>;
+type Builder = RaftBuilder;
+type Finish = fn(Builder) -> Result<Raft, StartError>;
 
 const KEY: [u8; 32] = [7; 32];
 /// The last steps of a builder.

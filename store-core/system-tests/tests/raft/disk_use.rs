@@ -11,7 +11,7 @@ use proposer::{CompactionLimit, Proposer as _};
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Storage};
 use serde::{Deserialize, Serialize};
-use store_core::{Changes, Meta, Object, Read as _, Schema, Store, Version, schema};
+use store_core::{Meta, Object, Read as _, Schema, Store, Version, schema};
 use tempfile::TempDir;
 
 use crate::support::{files_in, until};
@@ -46,7 +46,7 @@ fn bound(state: u64) -> u64 {
     log + saved + reserve + zeros_and_small_files
 }
 
-type Member = Arc<Raft<Changes<Book>>>;
+type Member = Arc<Raft>;
 
 /// A single journal, or three members.
 struct Machines {
@@ -272,7 +272,9 @@ fn a_follower_that_is_a_little_behind_gets_the_log_although_the_state_was_saved(
         let last = (0..4).map(|_| machines.set(0, Some(13_000))).max().unwrap();
         machines.network.reconnect(&address);
         machines.save_at(last);
-        member.changes_between(first, last).expect("no checkpoint");
+        member
+            .history(first, last, usize::MAX)
+            .expect("no checkpoint");
     }
     assert!((0..3).all(|place| machines.path(place).join("states/state").exists()));
 }

@@ -7,7 +7,7 @@ use proposer_raft::{
     Connection, InProcess, Key, MemberId, Raft, RaftBuilder, RaftOptions, Storage, Transport,
     TransportFuture,
 };
-use store_core::{Changes, Store};
+use store_core::Store;
 
 use crate::support::*;
 
@@ -108,7 +108,7 @@ fn members_with_different_lists_found_nothing() {
 #[test]
 fn settings_that_are_missing_or_would_have_no_effect_are_refused() {
     let (dir, key) = (tempfile::tempdir().unwrap(), Key::from([1; 32]));
-    let bare = || -> RaftBuilder<Changes<Jobs>> { Raft::builder(ONE) };
+    let bare = || -> RaftBuilder { Raft::builder(ONE) };
     let whole = || {
         bare()
             .transport(InProcess::new().member("a"))
@@ -153,7 +153,7 @@ fn a_wrong_list_or_directory_is_explained() {
         ),
     ] {
         let list = list.map(|(id, address)| (MemberId::new(id), address));
-        let error = Raft::<Changes<Jobs>>::builder(ONE)
+        let error = Raft::builder(ONE)
             .members(&list)
             .dir(&dir)
             .open_or_create()

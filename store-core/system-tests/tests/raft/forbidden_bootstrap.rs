@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{MemberId, Raft, RaftBuilder, RaftOptions, StartError};
-use store_core::{Changes, Read as _, Store};
+use store_core::{Read as _, Store};
 
 use crate::support::*;
 
 const FIRST: [(MemberId, &str); 3] = [(ONE, "member-1"), (TWO, "member-2"), (THREE, "member-3")];
 
-type Builder = RaftBuilder<Changes<Jobs>>;
-type Opened = Result<Raft<Changes<Jobs>>, StartError>;
+type Builder = RaftBuilder;
+type Opened = Result<Raft, StartError>;
 
 /// Starts the first members in directories below `dir`. Their reads soon fail with their reason.
 fn start(dir: &Path, size: usize, open: impl Fn(MemberId, Builder) -> Opened) -> Cluster {

@@ -13,7 +13,7 @@ use proposer::{Proposer as _, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, Raft, RaftBuilder, RaftOptions, Storage};
 use proposer_testing::in_own_process;
-use store_core::{Changes, CreateError, Read as _, Store, Version, Watch, WriteTx};
+use store_core::{CreateError, Read as _, Store, Version, Watch, WriteTx};
 
 use crate::support::*;
 
@@ -39,7 +39,7 @@ fn names_the_fork(error: &impl ToString) -> bool {
     error.to_string().contains("a forked process")
 }
 
-fn lone_member(storage: Storage) -> RaftBuilder<Changes<Jobs>> {
+fn lone_member(storage: Storage) -> RaftBuilder {
     let builder = Raft::builder(ONE).transport(InProcess::new().member("one"));
     builder.storage(storage)
 }
@@ -147,7 +147,7 @@ fn a_child_is_refused_and_leaves_its_parent_alone() {
         journal.stop();
         is_refused
     }));
-    let again = Journal::<Blob>::open_or_create(&alone, options());
+    let again = Journal::open_or_create(&alone, options());
     assert_matches!(again, Err(StartError::Locked { .. }));
 }
 

@@ -22,7 +22,7 @@ struct Page {
 
 schema! { struct Pages { Page } }
 
-fn start(dir: &Path) -> (Raft<Blob>, Arc<Recorder>) {
+fn start(dir: &Path) -> (Raft, Arc<Recorder>) {
     let transport = InProcess::new().member("one");
     let storage = Storage::open(dir).unwrap();
     let raft = Raft::builder(MemberId::new(1))
@@ -31,13 +31,13 @@ fn start(dir: &Path) -> (Raft<Blob>, Arc<Recorder>) {
         .bootstrap()
         .unwrap();
     let recorder = Arc::new(Recorder::new());
-    raft.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
+    raft.start(Arc::clone(&recorder) as Arc<dyn Replica>)
         .unwrap();
     (raft, recorder)
 }
 
 /// Commits payloads that grow the state until none was accepted for a second, and returns their number.
-fn fill(raft: &Raft<Blob>, recorder: &Recorder) -> usize {
+fn fill(raft: &Raft, recorder: &Recorder) -> usize {
     let (mut committed, mut last) = (0, Instant::now());
     while last.elapsed() < Duration::from_secs(1) {
         match recorder.submit(raft, Blob::new(1, 100_000)) {
@@ -53,7 +53,7 @@ fn fill(raft: &Raft<Blob>, recorder: &Recorder) -> usize {
 }
 
 /// Commits payloads that do not grow the state.
-fn delete(raft: &Raft<Blob>, recorder: &Recorder) {
+fn delete(raft: &Raft, recorder: &Recorder) {
     for _ in 0..2_000 {
         let id = recorder.submit(raft, Blob::new(0, 0)).unwrap();
         assert_eq!(recorder.wait(id), End::Applied);

@@ -15,7 +15,7 @@ use proposer_raft::Term;
 use proposer_raft::testing::TestCluster;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use store_core::{Changes, Read as _, Snapshot, Store};
+use store_core::{Read as _, Snapshot, Store};
 use store_service::{CommandError, Commands, ReconcilerStatus, RequestId};
 use tokio::task::{block_in_place, yield_now};
 
@@ -27,7 +27,7 @@ use operator::{Denied, Machine, Request, Tables, Volume};
 type Member = (Store<Tables>, ReconcilerStatus, Commands<Request>);
 
 struct Rig {
-    cluster: TestCluster<Changes<Tables>, Member>,
+    cluster: TestCluster<Member>,
     hypervisor: Hypervisor,
 }
 

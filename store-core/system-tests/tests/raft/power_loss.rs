@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::internal::erased::{self, PayloadType};
 use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::for_each_seed;
 use proposer_journal::internal::{StoppedDir, Vault};
@@ -16,7 +15,7 @@ use proposer_raft::{
 };
 use proposer_testing::is_linux_or_skip;
 use store_core::internal::offline;
-use store_core::{Changes, Read as _, Snapshot, Store};
+use store_core::{Read as _, Snapshot, Store};
 
 use crate::support::*;
 
@@ -76,7 +75,7 @@ impl Program<'_> {
             ..RaftOptions::default()
         };
         let base = run.dir.clone();
-        let configure = move |id, member: RaftBuilder<_>| {
+        let configure = move |id, member: RaftBuilder| {
             member
                 .storage(storage(&dir_of(&base, id)))
                 .options(options.clone())
@@ -108,10 +107,7 @@ impl Program<'_> {
     fn read_stopped(&self) {
         for id in self.ids {
             let dir = StoppedDir::open(&dir_of(&self.run.dir, *id), Some(&key())).unwrap();
-            let decode = PayloadType::of::<Changes<Jobs>>().decode;
-            let (read, state) = offline::load::<Jobs, _>(|it| {
-                replay_stopped(&dir, &*erased::replica(it), decode, None)
-            });
+            let (read, state) = offline::load::<Jobs, _>(|it| replay_stopped(&dir, &*it, None));
             let jobs = state.len::<Job>();
             assert!(read.is_ok() || jobs == 0, "{read:?}");
             assert!(self.ids.len() > 1 || jobs >= self.run.promised().jobs);
@@ -160,7 +156,7 @@ impl Program<'_> {
             .iter()
             .map(|id| (*id, format!("member-{id}")))
             .collect();
-        let open = |member: RaftBuilder<_>| match self.origin {
+        let open = |member: RaftBuilder| match self.origin {
             Origin::Journal => member.members(&list).take_over_from(ONE).open_or_create(),
             Origin::Backup => member
                 .members(&list)

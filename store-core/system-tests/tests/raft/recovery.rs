@@ -76,7 +76,7 @@ fn no_position_of_the_lost_history_resumes() {
         cluster.stop_all();
 
         let force = || {
-            let start = |it: RaftBuilder<_>| it.force_new_cluster_from(survivor.id, ended).join();
+            let start = |it: RaftBuilder| it.force_new_cluster_from(survivor.id, ended).join();
             cluster.restart_with(survivor.id, start).unwrap()
         };
         let first = force().store.view();

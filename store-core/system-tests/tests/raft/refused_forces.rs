@@ -165,7 +165,7 @@ fn a_survivor_does_not_take_itself_or_an_empty_stranger_for_a_lost_member() {
     cluster
         .restart_with(FOUR, |it| it.transport(at("member-3")).join())
         .unwrap();
-    let force = |it: RaftBuilder<_>| {
+    let force = |it: RaftBuilder| {
         it.transport(at("member-2"))
             .force_new_cluster_from(ONE, ended)
             .join()

@@ -11,7 +11,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, date_time_ymd,
 };
-use store_core::{Changes, Store};
+use store_core::Store;
 use tempfile::TempDir;
 
 use crate::support::*;
@@ -55,7 +55,7 @@ struct Pod {
 
 struct Running {
     address: SocketAddr,
-    raft: Arc<Raft<Changes<Jobs>>>,
+    raft: Arc<Raft>,
     store: Store<Jobs>,
 }
 

@@ -7,8 +7,8 @@ use std::sync::{Arc, RwLock};
 
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
-    AbortReason, AnyProposer, Applied, CompactionLimit, LogPosition, Outcome, Peer, Proposal,
-    Proposer as _, Replica, RestoreError, Term,
+    AbortReason, Applied, CompactionLimit, DecodeError, LogPosition, Outcome, Payload, Peer,
+    Proposal, Proposer as _, Replica, RestoreError, Term,
 };
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, RaftBuilder, RaftOptions, Storage};
@@ -128,7 +128,7 @@ fn a_member_catches_up_with_one_checkpoint_although_the_leader_saves_meanwhile()
     until("the log", || {
         (new.store.view().version() >= last).then_some(())
     });
-    let from_the_log = new.raft.changes_between(first, last);
+    let from_the_log = new.raft.history(first, last, usize::MAX);
     from_the_log.expect("no second checkpoint");
 }
 
@@ -139,9 +139,13 @@ struct Large {
     saves: AtomicUsize,
 }
 
-impl Replica<Blob> for Large {
-    fn apply(&self, proposal: Proposal<Blob>) -> Applied {
+impl Replica for Large {
+    fn apply(&self, proposal: Proposal) -> Applied {
         self.recorder.apply(proposal)
+    }
+
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        self.recorder.decode(bytes)
     }
 
     fn settle(&self, outcome: Outcome) {
@@ -182,7 +186,7 @@ fn assert_intervals(dir: &Path, bytes: u64, intervals: [usize; 2]) {
     let member = member.storage(Storage::open(dir.join("member")).unwrap());
     let member = member.bootstrap().unwrap();
     let megabyte = Blob::from(&vec![1; 1_000_000][..]);
-    for log in [AnyProposer::new(journal), AnyProposer::new(member)] {
+    for log in [Box::new(journal) as Box<dyn Proposer>, Box::new(member)] {
         let (recorder, saves) = Default::default();
         let large = Arc::new(Large {
             recorder,

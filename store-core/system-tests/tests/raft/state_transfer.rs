@@ -32,7 +32,7 @@ fn a_state_is_sent_at_a_limited_rate_and_continues_after_a_broken_connection() {
         .bootstrap()
         .unwrap();
     let recorder = Arc::new(Recorder::new());
-    one.start(Arc::clone(&recorder) as Arc<dyn Replica<Blob>>)
+    one.start(Arc::clone(&recorder) as Arc<dyn Replica>)
         .unwrap();
     for seed in 0..4 {
         let id = recorder.submit(&one, Blob::new(seed, STATE_BYTES / 4));
@@ -48,7 +48,7 @@ fn a_state_is_sent_at_a_limited_rate_and_continues_after_a_broken_connection() {
         .options(options)
         .join()
         .unwrap();
-    two.start(Arc::new(Recorder::new()) as Arc<dyn Replica<Blob>>)
+    two.start(Arc::new(Recorder::new()) as Arc<dyn Replica>)
         .unwrap();
     let began = Instant::now();
     let added = one.add(id, "two");

@@ -9,7 +9,7 @@ use proposer::Term;
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::testing::{TestCluster, TestMember};
 use proposer_raft::{Key, MemberId, Raft, RaftBuilder, RaftOptions, StartError, Storage};
-use store_core::{Changes, Followed, Position, Read as _, Snapshot, Store, Watch};
+use store_core::{Followed, Position, Read as _, Snapshot, Store, Watch};
 use store_service::{CommandOptions, Commands, RequestId};
 use tokio::runtime::Runtime;
 
@@ -20,8 +20,8 @@ const FIRST: [(MemberId, &str); 3] = [(ONE, "member-1"), (TWO, "member-2"), (THR
 
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
 
-type Services = TestCluster<Changes<Ledger>, Service>;
-type Member = Arc<TestMember<Changes<Ledger>, Service>>;
+type Services = TestCluster<Service>;
+type Member = Arc<TestMember<Service>>;
 
 struct Service {
     tables: Store<Ledger>,
@@ -99,7 +99,7 @@ fn start(cluster: &Services, id: MemberId) -> Member {
 }
 
 /// Opens a member whose reads soon fail with their reason.
-fn impatient(member: RaftBuilder<Changes<Ledger>>) -> Result<Raft<Changes<Ledger>>, StartError> {
+fn impatient(member: RaftBuilder) -> Result<Raft, StartError> {
     let commit_timeout = Duration::from_millis(500);
     member
         .options(RaftOptions {

@@ -460,10 +460,7 @@ fn ids(events: &[Event<Monitored>]) -> BTreeSet<Id> {
 }
 
 /// Passes the new transactions to the follower, and returns their events.
-fn replicate(
-    watch: &mut Subscription<Monitored>,
-    follower: &Follower<Changes<Monitored>>,
-) -> Vec<Event<Monitored>> {
+fn replicate(watch: &mut Subscription<Monitored>, follower: &Follower) -> Vec<Event<Monitored>> {
     let mut events = Vec::new();
     while let Ok(batch) = watch.try_recv() {
         let change = proposer::Change {

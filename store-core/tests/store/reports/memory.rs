@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use proposer::{Loopback, LoopbackOptions, Proposer};
 use proposer_journal::{Journal, JournalOptions};
-use store_core::{Changes, Store, StoreOptions, Watch};
+use store_core::{Store, StoreOptions, Watch};
 
 use crate::reports::row::{Rows, delete, row};
 
@@ -24,7 +24,7 @@ fn deleted_objects_are_freed_when_the_history_ends() {
     check(Journal::open_or_create(dir.path(), journal).unwrap());
 }
 
-fn check<P: Proposer<Changes<Rows>>>(log: P) {
+fn check<P: Proposer>(log: P) {
     let options = StoreOptions {
         history_changes_max: 0,
         ..StoreOptions::default()

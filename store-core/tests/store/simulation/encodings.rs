@@ -15,7 +15,7 @@ use crate::support::manual::Manual;
 const SEEDS: u64 = 12;
 const STEPS: usize = 80;
 
-type Log = Arc<Journal<Changes<Tables>>>;
+type Log = Arc<Journal>;
 
 #[test]
 fn all_replicas_read_the_same_or_the_write_is_refused() {
@@ -56,7 +56,7 @@ fn run(seed: u64) {
             writer.save(&mut state).unwrap();
             manual.replica().restore(&mut state.as_slice()).unwrap();
         } else if after < through {
-            for change in log.changes_between(after, through).unwrap() {
+            for change in log.history(after, through, usize::MAX).unwrap() {
                 let short = change.payload.shortened().filter(|_| random.one_in(2));
                 let id = ProposalId {
                     term: manual.replica().log_position().term.next(),

@@ -20,7 +20,7 @@ use crate::simulation::report::Report;
 use crate::support::Runner;
 
 pub(crate) type Payload = Changes<Runner>;
-type Driven = Arc<dyn Replica<Payload>>;
+type Driven = Arc<dyn Replica>;
 
 pub(crate) struct Log {
     pub(crate) now: Arc<AtomicU64>,
@@ -43,7 +43,7 @@ pub(crate) struct State {
     pub(crate) leader: Option<usize>,
     pub(crate) members: Vec<Member>,
     /// Entries that will be delivered a second time.
-    strays: Vec<Proposal<Payload>>,
+    strays: Vec<Proposal>,
     /// Every accepted proposal, in order.
     pub(crate) taken: Vec<ProposalId>,
     /// A member that commits a proposal before `propose` returns.
@@ -51,7 +51,7 @@ pub(crate) struct State {
 }
 
 pub(crate) struct Entry {
-    pub(crate) proposal: Proposal<Payload>,
+    pub(crate) proposal: Proposal,
     pub(crate) accepted: bool,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct Member {
     /// Number of entries that its replica has applied.
     pub(crate) applied: usize,
     /// Accepted proposals that are not in the log yet.
-    pub(crate) pending: VecDeque<Proposal<Payload>>,
+    pub(crate) pending: VecDeque<Proposal>,
     /// Accepted proposals whose outcome has not been reported.
     pub(crate) own: VecDeque<ProposalId>,
     /// Proposals that were dropped after they were accepted. The replica does not know yet.
@@ -264,7 +264,7 @@ impl Log {
     }
 
     /// Returns the next entry for a member, and whether the member must accept it.
-    fn next_of(&self, at: usize) -> Option<(Proposal<Payload>, bool)> {
+    fn next_of(&self, at: usize) -> Option<(Proposal, bool)> {
         let mut state = self.state();
         let index = state.members[at].applied;
         let entry = state.entries.get(index)?;
@@ -429,7 +429,7 @@ impl State {
     }
 
     /// Encodes and decodes a proposal, as other members would receive it, and appends it.
-    pub(crate) fn push(&mut self, mut proposal: Proposal<Payload>) {
+    pub(crate) fn push(&mut self, mut proposal: Proposal) {
         let mut bytes = Vec::new();
         proposal.payload.encode(&mut bytes);
         proposal.payload = Payload::decode(&bytes).expect("a proposal survives encoding");

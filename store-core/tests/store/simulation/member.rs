@@ -1,13 +1,14 @@
 //! The log, as the store of one member sees it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use proposer::{
-    AbortReason, Change, Confirmation, Epoch, HistoryError, Payload as _, Proposal, Proposer,
-    Quorum, Rejected, Replica, StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, ClusterFuture, ClusterStats, Confirmation,
+    Epoch, ForwardError, Handler, HistoryError, Key, Limits, LogHealth, Proposal, Proposer, Quorum,
+    Rejected, Replica, StartError, Term, Version,
 };
 
-use crate::simulation::log::{Log, Payload, Role};
+use crate::simulation::log::{Log, Role};
 
 /// Connects one member's store to the log.
 pub(crate) struct Membership {
@@ -15,12 +16,12 @@ pub(crate) struct Membership {
     pub(crate) at: usize,
 }
 
-impl Proposer<Payload> for Membership {
-    fn start(&self, replica: Arc<dyn Replica<Payload>>) -> Result<(), StartError> {
+impl Proposer for Membership {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.log.start(self.at, &replica)
     }
 
-    fn propose(&self, proposal: Proposal<Payload>) -> Result<(), Rejected<Payload>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         let refused = |proposal, reason| Err(Rejected { proposal, reason });
         let at_once = {
             let mut state = self.log.state();
@@ -49,14 +50,20 @@ impl Proposer<Payload> for Membership {
             drop(state);
             self.log.apply(self.at, entries);
         }
-        Ok(())
+        Ok(Accepted::default())
     }
 
-    fn changes_between(
+    /// Returns at most three transactions, whatever their size, unless the caller asks for all.
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Payload>>, HistoryError> {
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        let through = match bytes_max {
+            usize::MAX => through,
+            _ => through.min(Version::new(after.get() + 3)),
+        };
         let state = self.log.state();
         let applied = state.members[self.at].applied;
         let known = state.accepted.partition_point(|entry| *entry < applied);
@@ -92,18 +99,24 @@ impl Proposer<Payload> for Membership {
         Ok(changes.collect())
     }
 
-    /// Returns at most three transactions, whatever their size.
-    fn first_changes_between(
-        &self,
-        after: Version,
-        through: Version,
-        _: usize,
-    ) -> Result<Vec<Change<Payload>>, HistoryError> {
-        let most = Version::new(after.get() + 3);
-        self.changes_between(after, through.min(most))
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: None,
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: None,
+        }
     }
 
-    fn quorum(&self) -> Option<&dyn Quorum> {
+    fn health(&self) -> LogHealth {
+        LogHealth::default()
+    }
+
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
         Some(self)
     }
 
@@ -123,6 +136,39 @@ impl Quorum for Membership {
                 .then_some(())
                 .ok_or(AbortReason::NotLeader { leader: None }),
         );
+    }
+
+    fn raise_term(&self, _: Term, confirmation: Confirmation) {
+        confirmation.answer(Ok(()));
+    }
+}
+
+impl Cluster for Membership {
+    fn leading_term(&self) -> Option<Term> {
+        match self.log.state().members[self.at].role {
+            Role::Leading(term) => Some(term),
+            _ => None,
+        }
+    }
+
+    fn has_state(&self) -> bool {
+        true
+    }
+
+    fn changed(&self) -> ClusterFuture<()> {
+        Box::pin(std::future::pending())
+    }
+
+    fn forward(&self, _: Vec<u8>) -> ClusterFuture<Result<Vec<u8>, ForwardError>> {
+        unreachable!("the test sends no commands")
+    }
+
+    fn serve(&self, _: Weak<dyn Handler>) -> bool {
+        false
+    }
+
+    fn stats(&self) -> ClusterStats {
+        ClusterStats::default()
     }
 }
 

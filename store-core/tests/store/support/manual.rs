@@ -4,34 +4,27 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use proposer::{
-    AbortReason, Applied, Change, HistoryError, Outcome, Proposal, ProposalId, Proposer, Rejected,
-    Replica, StartError, Term, Version,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth,
+    Outcome, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
 };
 
 /// Accepts proposals, and keeps them until the test commits or drops them.
-pub struct Manual<T> {
-    inner: Arc<Inner<T>>,
+#[derive(Clone)]
+pub struct Manual {
+    inner: Arc<Inner>,
 }
 
-struct Inner<T> {
-    replica: Mutex<Option<Arc<dyn Replica<T>>>>,
-    taken: Mutex<Vec<Proposal<T>>>,
+struct Inner {
+    replica: Mutex<Option<Arc<dyn Replica>>>,
+    taken: Mutex<Vec<Proposal>>,
     refuse: Mutex<Option<AbortReason>>,
     joins: AtomicBool,
-    on_start: Mutex<Option<OnStart<T>>>,
+    on_start: Mutex<Option<OnStart>>,
 }
 
-type OnStart<T> = Box<dyn FnOnce(&dyn Replica<T>) + Send>;
+type OnStart = Box<dyn FnOnce(&dyn Replica) + Send>;
 
-impl<T> Clone for Manual<T> {
-    fn clone(&self) -> Self {
-        Self {
-            inner: Arc::clone(&self.inner),
-        }
-    }
-}
-
-impl<T: Clone + Send + Sync + 'static> Manual<T> {
+impl Manual {
     pub fn new() -> Self {
         let inner = Inner {
             replica: Mutex::new(None),
@@ -46,11 +39,11 @@ impl<T: Clone + Send + Sync + 'static> Manual<T> {
     }
 
     /// Sets what the log does in its start, before it leads.
-    pub fn on_start(&self, work: impl FnOnce(&dyn Replica<T>) + Send + 'static) {
+    pub fn on_start(&self, work: impl FnOnce(&dyn Replica) + Send + 'static) {
         *self.inner.on_start.lock().unwrap() = Some(Box::new(work));
     }
 
-    pub fn replica(&self) -> Arc<dyn Replica<T>> {
+    pub fn replica(&self) -> Arc<dyn Replica> {
         self.inner
             .replica
             .lock()
@@ -70,7 +63,7 @@ impl<T: Clone + Send + Sync + 'static> Manual<T> {
             .collect()
     }
 
-    pub fn proposals(&self) -> Vec<Proposal<T>> {
+    pub fn proposals(&self) -> Vec<Proposal> {
         self.inner.taken.lock().unwrap().clone()
     }
 
@@ -94,7 +87,7 @@ impl<T: Clone + Send + Sync + 'static> Manual<T> {
     }
 
     /// Drops the pending proposals except the first `keep`. Reports them as unknown or as aborted.
-    pub fn drop_after(&self, keep: usize, unknown: bool) -> Vec<Proposal<T>> {
+    pub fn drop_after(&self, keep: usize, unknown: bool) -> Vec<Proposal> {
         let dropped: Vec<_> = self.inner.taken.lock().unwrap().drain(keep..).collect();
         let (from, reason) = (dropped[0].id, AbortReason::NotLeader { leader: None });
         let outcome = if unknown {
@@ -118,8 +111,8 @@ impl<T: Clone + Send + Sync + 'static> Manual<T> {
     }
 }
 
-impl<T: Clone + Send + Sync + 'static> Proposer<T> for Manual<T> {
-    fn start(&self, replica: Arc<dyn Replica<T>>) -> Result<(), StartError> {
+impl Proposer for Manual {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         if let Some(work) = self.inner.on_start.lock().unwrap().take() {
             work(&*replica);
         }
@@ -128,28 +121,49 @@ impl<T: Clone + Send + Sync + 'static> Proposer<T> for Manual<T> {
         Ok(())
     }
 
-    fn propose(&self, proposal: Proposal<T>) -> Result<(), Rejected<T>> {
+    fn propose(&self, proposal: Proposal, _: Caller) -> Result<Accepted, Rejected> {
         if let Some(reason) = self.inner.refuse.lock().unwrap().clone() {
             return Err(Rejected { proposal, reason });
         }
         self.inner.taken.lock().unwrap().push(proposal);
-        Ok(())
+        Ok(Accepted {
+            joins_previous: self.inner.joins.load(Ordering::Relaxed),
+            turn: None,
+        })
     }
 
-    fn joins_previous(&self, _: ProposalId) -> bool {
-        self.inner.joins.load(Ordering::Relaxed)
-    }
-
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<T>>, HistoryError> {
+        _: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
         Err(HistoryError::OutOfOrder {
             after,
             through,
             current: Version::ZERO,
         })
+    }
+
+    fn limits(&self) -> Limits {
+        Limits {
+            payload_bytes_max: None,
+            encodes_payloads: true,
+            is_read_replica: false,
+            process: None,
+        }
+    }
+
+    fn health(&self) -> LogHealth {
+        LogHealth::default()
+    }
+
+    fn key(&self) -> Option<Key> {
+        None
+    }
+
+    fn cluster(&self) -> Option<&dyn Cluster> {
+        None
     }
 
     fn stop(&self) {

@@ -11,6 +11,7 @@ use controlapi::Refusal;
 use controlapi_rpc::statehouse::backup_server::Backup;
 use controlapi_rpc::statehouse::{CheckBackupResponse, RestoreRequest};
 use proposer::internal::backup;
+use proposer::kit::STATE_BYTES_MAX;
 use proposer::{FollowError, Follower};
 use store_core::{Snapshot, Store};
 use store_objects::Orchestration;
@@ -21,9 +22,6 @@ use super::harm;
 use super::restore::{
     Parts, add_warnings, amend, asks_for_warnings, off_thread, refusal, too_large,
 };
-
-/// Maximum size of a restored state in the log of a cluster, in bytes.
-const STATE_BYTES_MAX: usize = 1_023 << 20;
 
 const NO_LEADER: &str =
     "no leader answers, so the backup was compared with this manager's state, which may be old";

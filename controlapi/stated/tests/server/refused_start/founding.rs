@@ -10,7 +10,7 @@ use proposer::StartError;
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, Storage};
 use stated_testing::{Stated, command, socket_in, until};
-use store_core::{Changes, Read as _, Store};
+use store_core::{Read as _, Store};
 use store_objects::wire::{Config, ListNodesRequest, ListServicesRequest, Secret, Service};
 use store_objects::{Id, Orchestration};
 
@@ -31,7 +31,7 @@ fn old_state(directory: &Path) -> PathBuf {
     state
 }
 
-fn first_member(state: &Path, network: &InProcess) -> Raft<Changes<Orchestration>> {
+fn first_member(state: &Path, network: &InProcess) -> Raft {
     let storage = Storage::open(state).unwrap();
     Raft::builder(MemberId::new(1))
         .transport(network.member("one"))

@@ -13,7 +13,7 @@ use proposer_raft::{InProcess, Storage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use stated_testing::until;
-use store_core::{Changes, Meta, Object, Query, Read as _, Schema, Snapshot, Store, schema};
+use store_core::{Meta, Object, Query, Read as _, Schema, Snapshot, Store, schema};
 
 use crate::released::{Member, copy_of, exported, fixtures, read_json, record};
 
@@ -70,7 +70,7 @@ fn objects(view: &Snapshot<Tables>) -> Value {
     jobs.chain(ports).collect()
 }
 
-fn journal(dir: &Path) -> Arc<Journal<Changes<Tables>>> {
+fn journal(dir: &Path) -> Arc<Journal> {
     Arc::new(Journal::open_or_create(dir.join("journal"), JournalOptions::default()).unwrap())
 }
 

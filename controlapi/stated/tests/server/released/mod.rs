@@ -18,7 +18,7 @@ use proposer::Key;
 use proposer_raft::{InProcess, Leadership, MemberId, Raft, Storage};
 use serde_json::Value;
 use store_cli::DataCommand;
-use store_core::{Changes, Schema, Store};
+use store_core::{Schema, Store};
 use store_objects::Orchestration;
 use tempfile::TempDir;
 
@@ -153,7 +153,7 @@ fn read_json(file: &Path) -> Value {
 /// A member on a network inside the process, where its stored address needs no port.
 struct Member<S: Schema> {
     store: Store<S>,
-    raft: Arc<Raft<Changes<S>>>,
+    raft: Arc<Raft>,
 }
 
 impl<S: Schema> Member<S> {

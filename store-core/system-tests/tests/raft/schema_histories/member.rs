@@ -7,7 +7,7 @@ use proposer::{Cluster, Proposer as _};
 use proposer_raft::{InProcess, MemberId, Raft, RaftOptions, Request, Storage};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Changes, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Version, WriteError, schema,
+    Kind, Meta, Object, Read as _, Schema, Store, Stowed, Version, WriteError, schema,
 };
 use store_inspect::Inspector;
 use store_service::compare_members;
@@ -93,7 +93,7 @@ pub(super) trait Member: Send + Sync {
     fn stop(&self);
 }
 
-struct Running<S: Schema, O>(Arc<Raft<Changes<S>>>, Store<S>, fn(Flag2) -> O);
+struct Running<S: Schema, O>(Arc<Raft>, Store<S>, fn(Flag2) -> O);
 
 impl<S: Schema, O: Kind<S, Key = u64>> Member for Running<S, O> {
     fn write(&self, flag: Flag2, is_deleted: bool) -> bool {

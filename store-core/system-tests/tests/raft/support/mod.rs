@@ -11,9 +11,7 @@ use proposer::testing::report_progress;
 use proposer_raft::testing::{TestCluster, TestMember};
 use proposer_raft::{MemberId, RaftBuilder, RaftOptions, StartError, Storage};
 use serde::{Deserialize, Serialize};
-use store_core::{
-    Changes, CreateError, Meta, Object, Schema, Store, TransactionError, Version, schema,
-};
+use store_core::{CreateError, Meta, Object, Schema, Store, TransactionError, Version, schema};
 
 /// Timeout for every wait. Long enough for a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
@@ -46,8 +44,8 @@ impl Schema for Jobs {
     type Any = AnyObject;
 }
 
-pub(crate) type Cluster<S = Jobs> = TestCluster<Changes<S>, Store<S>>;
-pub(crate) type Node<S = Jobs> = Arc<TestMember<Changes<S>, Store<S>>>;
+pub(crate) type Cluster<S = Jobs> = TestCluster<Store<S>>;
+pub(crate) type Node<S = Jobs> = Arc<TestMember<Store<S>>>;
 
 pub(crate) const ONE: MemberId = MemberId::new(1);
 pub(crate) const TWO: MemberId = MemberId::new(2);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use proposer_raft::{InProcess, Leadership, MemberId, Raft, RaftBuilder, RaftOptions, Storage};
-use store_core::{Changes, Kind, Object as _, Read as _, Schema, Store, WriteError, WriteTx};
+use store_core::{Kind, Object as _, Read as _, Schema, Store, WriteError, WriteTx};
 
 use crate::support::until;
 
@@ -40,7 +40,7 @@ pub(super) trait Member {
     fn hand_over(&self) -> bool;
 }
 
-impl<S: Release> Member for (Arc<Raft<Changes<S>>>, Store<S>) {
+impl<S: Release> Member for (Arc<Raft>, Store<S>) {
     fn release(&self) -> &'static str {
         std::any::type_name::<S>()
     }

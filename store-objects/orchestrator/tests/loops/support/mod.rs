@@ -20,7 +20,7 @@ use orchestrator::{ControlLoop as _, Manager, Plan, commit, update_spec_at};
 use proposer::Follower;
 use proposer::testing::{Minimal, Random};
 use store_core::{
-    AbortReason, Changes, Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions,
+    AbortReason, Kind, NoBatch, Object, Query, Read as _, Snapshot, Store, StoreOptions,
     Subscription, TransactionError, Watch,
 };
 use store_objects::internal::notes::Note;
@@ -97,7 +97,7 @@ impl Cluster {
         Self::on(Minimal::new(log_limit), nodes)
     }
 
-    fn on(log: Minimal<Changes<Orchestration>>, nodes: &[&str]) -> Self {
+    fn on(log: Minimal, nodes: &[&str]) -> Self {
         let clock = Arc::new(Mutex::new(SystemTime::UNIX_EPOCH + 1_000_000 * SECOND));
         let now = Arc::clone(&clock);
         let options = StoreOptions {

@@ -33,6 +33,6 @@ pub use btree::sorted_keys::{Duplicate, SortedKey, SortedKeys, temporary_array};
 pub use btree::tree::{Addition, FullKeys};
 pub use key::{KEY_BYTES_MAX, common_prefix_len};
 pub use memory::{
-    Slots, Tree, Usage, VersionHandle, WriteGuard, prefer_huge_pages, prefetch_address,
-    prefetch_whole,
+    AnyArc, ArcType, Slots, Tree, Usage, VersionHandle, WriteGuard, prefer_huge_pages,
+    prefetch_address, prefetch_whole,
 };

@@ -12,6 +12,8 @@
     reason = "reference counts on pages would double the time of an update with a million objects: see store-core/src/engine/mod.rs"
 )]
 
+mod any_arc;
+
 mod dead;
 
 mod table_version;
@@ -30,6 +32,7 @@ mod slots;
 
 mod versions;
 
+pub use any_arc::{AnyArc, ArcType};
 pub(crate) use open_tree::{OpenBox, OpenPage, OpenPages};
 pub(crate) use page::{Page, PageBox, Pages};
 pub use prefetch::{prefetch_address, prefetch_whole};

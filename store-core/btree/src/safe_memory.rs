@@ -9,8 +9,13 @@
 //! same interface. It is faster and needs `unsafe` code, because it replaces the counts with version stamps. The feature `safe-memory`
 //! selects this file instead, and the tests compare the two.
 
+#[path = "safe_memory/any_arc.rs"]
+mod any_arc;
+
 use std::ops::Deref;
 use std::sync::Arc;
+
+pub use any_arc::{AnyArc, ArcType};
 
 const LEAF_BITS: u32 = 5;
 const INNER_BITS: u32 = 6;

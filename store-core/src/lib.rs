@@ -120,6 +120,7 @@ pub use engine::{Table, TableMemory};
 pub use object::Object;
 #[cfg(feature = "derive")]
 pub use object::codec::stowed::{StowError, Stowed};
+pub use object::encoding::Encoding;
 pub use object::error::{
     CreateError, DeleteError, RuleError, TransactionError, UpdateError, WriteError,
 };
@@ -133,7 +134,7 @@ pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, RestoreError, 
 pub use saved::check::{BackupReport, check_backup};
 pub use saved::digest::Digest;
 pub use schema::Schema;
-pub use schema::changes::Changes;
+pub use schema::dyn_object::DynObject;
 pub use schema::event::{Change, Event};
 pub use schema::kind::{Checked, Kind, Rules};
 pub use schema::tables::StateView;
@@ -159,5 +160,6 @@ pub use view::work::QueryWork;
 pub use wait::pending::{Committed, Pending};
 pub use wait::position::Position;
 pub use watch::Watch;
+pub use watch::any_subscription::{NoBatch, WatchEnd};
 pub use watch::result_change::ResultChange;
-pub use watch::subscription::{EventBatch, NoBatch, Subscription, WatchEnd};
+pub use watch::subscription::{EventBatch, Subscription};

@@ -122,7 +122,7 @@ fn store_actions(criterion: &mut Criterion, store: &Store<Orchestration>) {
         .collect();
     let encode = || {
         let mut bytes = Vec::new();
-        Orchestration::encode_changes(&changes, &mut bytes);
+        Orchestration::def().encode_changes(&changes, &mut bytes);
         bytes
     };
     let mut group = criterion.benchmark_group("store_actions");
@@ -130,7 +130,11 @@ fn store_actions(criterion: &mut Criterion, store: &Store<Orchestration>) {
     group.bench_function("encode", |bencher| bencher.iter(encode));
     let bytes = encode();
     group.bench_function("decode", |bencher| {
-        bencher.iter(|| Orchestration::decode_changes(&bytes).expect("the bytes are intact"));
+        bencher.iter(|| {
+            Orchestration::def()
+                .decode_changes(&bytes)
+                .expect("the bytes are intact")
+        });
     });
 }
 

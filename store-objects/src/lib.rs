@@ -74,7 +74,7 @@ pub mod references;
 mod objects;
 
 #[cfg(feature = "store")]
-mod encoding;
+mod framing;
 
 pub use address_range::AddressRange;
 pub use complete::Complete;

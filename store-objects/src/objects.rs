@@ -3,15 +3,35 @@
 //! Each file in `objects/` defines the indexes of its kind as constants, and its rules. Indexes and selectors have the names
 //! of SwarmKit's store (`manager/state/store`). The list of kinds is in [`for_kinds!`].
 
-/// Completes an `impl Object` for a message with id and metadata. A kind may use its own decoder.
+/// Implements `Encoding` for a message. A kind may use its own decoder.
+macro_rules! encoded_as_message {
+    ($kind:ident) => {
+        encoded_as_message!($kind, prost::Message::decode);
+    };
+    ($kind:ident, $($decode:ident)::+) => {
+        impl store_core::Encoding for $kind {
+            // `tests/objects/exact.rs` shows it.
+            const ENCODING_IS_EXACT: bool = true;
+
+            fn encode(&self, out: &mut Vec<u8>) {
+                prost::Message::encode_raw(self, out);
+            }
+
+            fn decode(bytes: &[u8]) -> Result<Self, store_core::DecodeError> {
+                Ok($($decode)::+(bytes)?)
+            }
+
+            fn encoded_len(&self) -> usize {
+                prost::Message::encoded_len(self)
+            }
+        }
+    };
+}
+
+/// Completes an `impl Object` for a message with id and metadata.
 macro_rules! stored_as_message {
     () => {
-        stored_as_message!(prost::Message::decode);
-    };
-    ($($decode:ident)::+) => {
         const TABLE: &'static str = <Self as $crate::Annotated>::KIND;
-        // `tests/objects/exact.rs` shows it.
-        const ENCODING_IS_EXACT: bool = true;
         const ONLY_SCHEMA: Option<&'static str> = Some("store_objects::objects::Orchestration");
 
         fn key(&self) -> &$crate::Id<Self> {
@@ -24,18 +44,6 @@ macro_rules! stored_as_message {
 
         fn set_meta(&mut self, meta: store_core::Meta) {
             self.meta = Some($crate::objects::meta::write(meta));
-        }
-
-        fn encode(&self, out: &mut Vec<u8>) {
-            prost::Message::encode_raw(self, out);
-        }
-
-        fn decode(bytes: &[u8]) -> Result<Self, store_core::DecodeError> {
-            Ok($($decode)::+(bytes)?)
-        }
-
-        fn encoded_len(&self) -> usize {
-            prost::Message::encoded_len(self)
         }
 
         // SwarmKit also deletes an object by its id, whatever else the log entry contains.
@@ -66,13 +74,13 @@ pub mod volume;
 
 pub use by_id::ById;
 
-use std::sync::Arc;
+use store_core::plumbing::Framing;
+use store_core::{DynObject, Object, Schema, Watch, schema};
 
-use store_core::{DecodeError, Event, Object, Schema, Watch, schema};
-
+use crate::framing::SwarmKit;
 #[allow(clippy::wildcard_imports, reason = "`for_kinds!` names all kinds")]
 use crate::wire::*;
-use crate::{Annotated, Id, encoding, for_kinds};
+use crate::{Annotated, Id, for_kinds};
 
 /// The orchestration schema: ten kinds, with SwarmKit's encoding in the log and the checkpoint.
 ///
@@ -91,6 +99,12 @@ macro_rules! tables {
         }
 
         impl StoreObject {
+            /// Returns the object of an event. `None` if it belongs to a table of an extension.
+            #[must_use]
+            pub fn of(object: &DynObject) -> Option<Self> {
+                object.to_any::<Orchestration>()
+            }
+
             /// Returns the name of the object's table.
             #[must_use]
             pub const fn table(&self) -> &'static str {
@@ -107,38 +121,6 @@ macro_rules! tables {
             #[must_use]
             pub fn annotations(&self) -> Option<&Annotations> {
                 match self { $(Self::$kind(object) => object.annotations(),)+ }
-            }
-
-            pub(crate) const fn action_field(&self) -> u32 {
-                match self { $(Self::$kind(_) => $action,)+ }
-            }
-
-            pub(crate) const fn record_field(&self) -> u32 {
-                match self { $(Self::$kind(_) => $record,)+ }
-            }
-
-            pub(crate) fn message_len(&self) -> usize {
-                match self { $(Self::$kind(object) => Object::encoded_len(&**object),)+ }
-            }
-
-            pub(crate) fn put_message(&self, out: &mut Vec<u8>) {
-                match self { $(Self::$kind(object) => Object::encode(&**object, out),)+ }
-            }
-
-            /// Decodes the object of an action in the log. `None` if no kind has this field.
-            pub(crate) fn of_action(field: u32, message: &[u8]) -> Option<Result<Self, DecodeError>> {
-                match field {
-                    $($action => Some($kind::decode(message).map(|object| Self::$kind(Arc::new(object)))),)+
-                    _ => None,
-                }
-            }
-
-            /// Decodes the object of a record in the checkpoint. `None` if no kind has this field.
-            pub(crate) fn of_record(field: u32, message: &[u8]) -> Option<Result<Self, DecodeError>> {
-                match field {
-                    $($record => Some($kind::decode(message).map(|object| Self::$kind(Arc::new(object)))),)+
-                    _ => None,
-                }
             }
         }
 
@@ -177,23 +159,5 @@ impl Schema for Orchestration {
         "volume",
     ];
 
-    fn encode_changes(changes: &[Event<Self>], out: &mut Vec<u8>) {
-        encoding::encode_changes(changes, out);
-    }
-
-    fn encoded_change_len(change: &Event<Self>) -> usize {
-        encoding::encoded_change_len(change)
-    }
-
-    fn decode_changes(bytes: &[u8]) -> Result<Vec<Event<Self>>, DecodeError> {
-        encoding::decode_changes(bytes)
-    }
-
-    fn write_record(object: &StoreObject, out: &mut Vec<u8>) {
-        encoding::write_record(object, out);
-    }
-
-    fn read_record(body: &mut &[u8]) -> Result<Option<StoreObject>, DecodeError> {
-        encoding::read_record(body).map(Some)
-    }
+    const FRAMING: Option<&'static dyn Framing> = Some(&SwarmKit);
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use prost::Message;
 use prost::bytes::Bytes;
-use store_core::{DecodeError, Event, Schema as _};
+use store_core::{DecodeError, DynObject, Event, Schema as _};
 use store_objects::wire::{ClusterSnapshot, RaftMember};
 use store_objects::{Orchestration, StoreObject};
 
@@ -137,6 +137,10 @@ struct MemberChange {
     member: Option<RaftMember>,
 }
 
+fn typed(object: &DynObject) -> StoreObject {
+    StoreObject::of(object).expect("the schema has decoded the object")
+}
+
 #[derive(Default)]
 struct State {
     objects: Objects,
@@ -155,8 +159,8 @@ impl State {
                 SNAPSHOT_STORE => {
                     for record in fields(value) {
                         let whole = record?.whole;
-                        if let Some(object) = Orchestration::read_record(&mut &*whole)? {
-                            self.put(object, unknown(STORE, whole));
+                        if let Some(object) = Orchestration::def().read_record(&mut &*whole)? {
+                            self.put(typed(&object), unknown(STORE, whole));
                         }
                         advance(whole.len());
                     }
@@ -172,12 +176,13 @@ impl State {
     fn apply(&mut self, request: &[u8]) -> Result<(), DecodeError> {
         for field in fields(request) {
             let whole = field?.whole;
-            for change in Orchestration::decode_changes(whole)? {
+            for change in Orchestration::def().decode_changes(whole)? {
                 match change {
                     Event::Created(new) | Event::Updated { new, .. } => {
-                        self.put(new, unknown(REQUEST, whole));
+                        self.put(typed(&new), unknown(REQUEST, whole));
                     }
                     Event::Deleted(old) => {
+                        let old = typed(&old);
                         self.objects.remove(&(old.table(), old.id().to_owned()));
                     }
                 }

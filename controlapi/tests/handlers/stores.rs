@@ -73,6 +73,6 @@ pub(crate) fn stored(store: &TestStore) -> Cluster {
 /// Returns the bytes that each transaction since the last call takes in a log.
 pub(crate) fn transaction_sizes(events: &mut Subscription<Orchestration>) -> Vec<usize> {
     iter::from_fn(|| events.try_recv().ok())
-        .map(|batch| batch.iter().map(Orchestration::encoded_change_len).sum())
+        .map(|batch| batch.iter().map(Event::encoded_len).sum())
         .collect()
 }

@@ -103,13 +103,13 @@ pub(crate) fn run<S: Schema>(
 }
 
 /// Builds the state, unless it has a duplicate or a dangling reference.
-fn build<S: Schema>(content: &Content<S>, tables: &[Table<S>]) -> Result<Snapshot<S>> {
+fn build<S: Schema>(content: &Content, tables: &[Table<S>]) -> Result<Snapshot<S>> {
     // Only an error needs this map.
     let lines = || {
         let mut lines = HashMap::new();
         for (ordinal, (objects, rows)) in content.objects.iter().zip(&content.rows).enumerate() {
             for (object, line) in objects.iter().zip(&rows.lines) {
-                if let Some(first) = lines.insert((ordinal, offline::key::<S>(object)), line) {
+                if let Some(first) = lines.insert((ordinal, offline::key(object)), line) {
                     return Err(format!(
                         "line {line}: this {} has the same key as that in line {first}; change or delete one",
                         tables[ordinal].name

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use proposer::Version;
 use store_core::__private::messagepack::content_hash;
 use store_core::internal::offline;
-use store_core::{Event, Meta, Object, Schema};
+use store_core::{DynObject, Event, Meta, Object, Schema};
 
 use crate::Result;
 use crate::fields::check_json;
@@ -39,8 +39,8 @@ pub(crate) struct Stamp {
     pub(crate) payload_bytes_max: usize,
 }
 
-pub(crate) struct Imported<S: Schema> {
-    pub(crate) object: S::Any,
+pub(crate) struct Imported {
+    pub(crate) object: DynObject,
     pub(crate) fingerprint: u64,
     /// The fingerprint that its line states.
     pub(crate) origin: Option<u64>,
@@ -111,7 +111,7 @@ fn is_read_as<O: Object, F: Form<O>>(text: &[u8], object: &O) -> bool {
 pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
     line: &Line<'_>,
     stamp: &Stamp,
-) -> Result<Imported<S>> {
+) -> Result<Imported> {
     if line.guard.is_some_and(|guard| guard != GUARD) {
         return Err(
             format!("a tool has rounded the large integers of this object; {TOOLS}").into(),
@@ -158,7 +158,7 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         });
         stored = offline::stored::<S, O>(&object)?;
         let (bytes, max) = (
-            S::encoded_change_len(&Event::Deleted(stored.clone())),
+            Event::Deleted(stored.clone()).encoded_len(),
             stamp.payload_bytes_max,
         );
         if bytes > max {

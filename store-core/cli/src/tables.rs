@@ -28,7 +28,7 @@ pub(crate) struct Table<S: Schema> {
     /// Returns the encoded size of all objects.
     pub(crate) bytes: fn(&Snapshot<S>) -> usize,
     pub(crate) export: Export<S>,
-    pub(crate) import: fn(&Line<'_>, &Stamp) -> Result<Imported<S>>,
+    pub(crate) import: fn(&Line<'_>, &Stamp) -> Result<Imported>,
     flaws: FindFlaws<S>,
     unreadable: FindFlaws<S>,
 }
@@ -39,7 +39,7 @@ impl<S: Schema> Table<S> {
         offline::check_schema::<S>()?;
         let mut list = List(Vec::new());
         S::Any::visit_types(&mut list);
-        if list.0.len() != S::kinds().len() {
+        if list.0.len() != S::def().kinds().len() {
             return Err("these commands need a schema that is declared with `schema!`".into());
         }
         Ok(list.0)

@@ -12,7 +12,7 @@ use crate::key_type::{self, KeyType, Shape};
 use crate::options::{Older, Options};
 use crate::reference::Reference;
 
-/// Returns the constants of the indexes, and the implementations of `Object` and `Expires`.
+/// Returns the constants of the indexes, and the implementations of `Object`, `Encoding` and `Expires`.
 pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let Declaration {
         name,
@@ -56,10 +56,6 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
         impl __store::Object for #name {
             type Key = #key_type;
             const TABLE: &'static str = #table;
-            const IS_DERIVED: bool = true;
-            const KEY_FIELD: &'static str = #key_field;
-            #format
-            #exact
             #outside_quota
 
             fn key(&self) -> &#key_type {
@@ -78,6 +74,23 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
 
             #references
 
+            fn visit_type(visitor: &mut impl __store::__private::TypeVisitor) {
+                visitor.derived::<Self>();
+            }
+
+            fn for_each_field(&self, mut visit: impl ::std::ops::FnMut(&dyn ::std::any::Any)) {
+                #(visit(&self.#fields);)*
+            }
+
+            #tombstone
+        }
+
+        impl __store::Encoding for #name {
+            const IS_DERIVED: bool = true;
+            const KEY_FIELD: &'static str = #key_field;
+            #format
+            #exact
+
             #encoding
 
             fn decode(bytes: &[u8]) -> ::std::result::Result<Self, __store::DecodeError> {
@@ -88,17 +101,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
                 __store::__private::messagepack::content_hash(self)
             }
 
-            fn visit_type(visitor: &mut impl __store::__private::TypeVisitor) {
-                visitor.derived::<Self>();
-            }
-
-            fn for_each_field(&self, mut visit: impl ::std::ops::FnMut(&dyn ::std::any::Any)) {
-                #(visit(&self.#fields);)*
-            }
-
             #older
-
-            #tombstone
         }
 
         #expires
@@ -122,17 +125,17 @@ fn encoding(options: &Options) -> TokenStream {
     });
     quote! {
         fn check_encoding(&self) -> ::std::result::Result<(), __store::RuleError> {
-            __store::Object::measure_encoding(self).map(|_| ())
+            __store::Encoding::count_checked(self).map(|_| ())
         }
 
-        fn measure_encoding(&self) -> ::std::result::Result<__store::plumbing::Measurement, __store::RuleError> {
-            __store::__private::messagepack::#module measure(self)
+        fn count_checked(&self) -> ::std::result::Result<(usize, __store::__private::Findings), __store::RuleError> {
+            __store::__private::messagepack::#module count_checked(self)
         }
 
         fn encode_checked(
             &self,
             out: &mut ::std::vec::Vec<u8>
-        ) -> ::std::result::Result<__store::plumbing::Measurement, __store::RuleError> {
+        ) -> ::std::result::Result<__store::__private::Findings, __store::RuleError> {
             __store::__private::messagepack::#module encode_checked(self, out)
         }
 

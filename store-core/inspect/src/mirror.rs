@@ -199,7 +199,7 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
     }
 
     async fn encode(self: &Arc<Self>, batch: EventBatch<S>) -> Result<Option<String>, HttpError> {
-        let objects = batch.iter().filter_map(|event| O::unwrap(event.object()));
+        let objects = batch.iter().filter_map(|event| event.object().of::<O>());
         if batch.events().len() <= SMALL.0
             && objects.map(|object| object.encoded_len()).sum::<usize>() <= SMALL.1
         {

@@ -30,7 +30,7 @@ pub(crate) trait AnyTable<S: Schema>: Send + Sync {
     ) -> Result<Value, String>;
     fn watch(&self) -> Watch<S>;
     /// Returns the row of an event, if it belongs to this table.
-    fn change(&self, event: &Event<S>) -> Option<Value>;
+    fn change(&self, event: &Event) -> Option<Value>;
 }
 
 /// Parses a key, and makes a query of it.
@@ -81,7 +81,7 @@ impl<S: Schema, O: Kind<S>> AnyTable<S> for Table<O> {
         Watch::table::<O>()
     }
 
-    fn change(&self, event: &Event<S>) -> Option<Value> {
+    fn change(&self, event: &Event) -> Option<Value> {
         let mut row = self.row(event.of::<O>()?.object());
         row["change"] = json!(match event {
             Event::Created(_) => "created",

@@ -1,8 +1,6 @@
 //! What our other crates need. It may change in any release.
 
 pub mod http_forms;
-#[cfg(all(debug_assertions, not(test)))]
-pub mod precompiled;
 
 pub use crate::commands::latest_version;
 pub use crate::comparison::tracked::{ReachedState, TrackedState};

@@ -18,7 +18,7 @@ use crate::failure::{caught, text};
 use crate::message::{split_mark, write};
 
 /// Gets the table and the bytes of each object that is decoded. Returns the bytes to decode instead.
-type Convert<'a, S> = &'a dyn Fn(&KindDef<S>, Vec<u8>) -> Result<Vec<u8>, DecodeError>;
+type Convert<'a> = &'a dyn Fn(&KindDef, Vec<u8>) -> Result<Vec<u8>, DecodeError>;
 
 /// Returns the converted bytes of a value, if the wanted type is that of a table.
 type ConvertObject<'a> = &'a dyn Fn(TypeId, &Value) -> Option<Result<Vec<u8>, DecodeError>>;
@@ -26,7 +26,7 @@ type ConvertObject<'a> = &'a dyn Fn(TypeId, &Value) -> Option<Result<Vec<u8>, De
 /// Decodes a value, and passes each object in it through `convert`.
 pub(crate) fn converting<S: Schema, T: DeserializeOwned>(
     bytes: &[u8],
-    convert: Convert<'_, S>,
+    convert: Convert<'_>,
 ) -> Result<T, String> {
     let (mark, mut bytes) = split_mark(bytes);
     caught(|| {
@@ -34,7 +34,7 @@ pub(crate) fn converting<S: Schema, T: DeserializeOwned>(
         let value = rmpv::decode::read_value_with_max_depth(&mut bytes, depth);
         let value = &value.map_err(|error| text(&error))?;
         let object = &|wanted, value: &Value| {
-            let mut kinds = S::kinds().iter();
+            let mut kinds = S::def().kinds().iter();
             let kind = kinds.find(|kind| kind.derived_type() == Some(wanted))?;
             Some(convert(kind, [mark, &write(value)].concat()))
         };

@@ -77,7 +77,7 @@ pub(crate) fn decode_result<S: Schema, T: DeserializeOwned + Send>(
     bytes: &[u8],
 ) -> Result<T, String> {
     let Notes { formats, .. } = Notes::of(bytes)?;
-    let other_format = |kind: &KindDef<S>| {
+    let other_format = |kind: &KindDef| {
         let format = formats.get(kind.table()).copied();
         format.filter(|format| *format != kind.format())
     };
@@ -91,7 +91,11 @@ pub(crate) fn decode_result<S: Schema, T: DeserializeOwned + Send>(
             None => Ok(object),
         })
     };
-    if S::kinds().iter().any(|kind| other_format(kind).is_some()) {
+    if S::def()
+        .kinds()
+        .iter()
+        .any(|kind| other_format(kind).is_some())
+    {
         return with_stack_for(bytes, converted);
     }
     decode_value(bytes).or_else(|error| with_stack_for(bytes, converted).map_err(|_| error))

@@ -6,16 +6,8 @@
 //!
 //! | trait | says | gives |
 //! |---|---|---|
-//! | [`Extended`] | which base an extension has | the encoding, and the rules of inherited tables |
 //! | [`Lists`], [`Inherits`] | which tables a schema has, and which of them come from its base | [`Kind`](crate::Kind) for inherited tables |
-//! | [`FirstKinds`] | the order of the tables | [`Schema::kinds`](crate::Schema::kinds) |
 //! | [`Extends`] | all bases of a schema | [`BaseOf`](crate::BaseOf) |
 
 pub use crate::commit::base_of::Extends;
-pub use crate::schema::extended::{
-    Extended, FirstKinds, Inherits, Lists, Schemas, inherited, kinds, may_list,
-};
-pub use crate::schema::extended_codec::{
-    decode_changes, encode_changes, encoded_change_len, read_record, write_record,
-};
-pub use crate::schema::is_retired;
+pub use crate::schema::extended::{Inherits, Lists, Schemas, may_list};

@@ -3,32 +3,36 @@
 //! Consecutive proposals are applied to one copy of the tables, so a page that they all change is copied only once. Readers never see the
 //! states in between, but the history and the watchers get each transaction.
 
+use std::mem;
 use std::sync::Arc;
 
 use proposer::{LogPosition, Proposal};
 
 use crate::object::caught::indexing;
-use crate::schema::changes::Changes;
+use crate::object::error::{DeleteError, WriteError};
+use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
-use crate::schema::tables::Tables;
-use crate::schema::{Schema, kind_of};
+use crate::schema::logged::Content;
+use crate::schema::tables::{AnyTable, Tables};
+use crate::schema::unapplied::{check_deleted, unapplied};
 use crate::view::snapshot::Root;
+use crate::wait::panics::catch;
 
 /// A run ends when it has this many changes, so that readers and watchers do not wait long for its first transaction.
 pub(super) const CHANGES_MAX: usize = 256;
 
 /// The result of applying consecutive proposals of one epoch to a committed state.
-pub(crate) struct AppliedRun<S: Schema> {
-    pub(crate) base: Arc<Root<S>>,
+pub(crate) struct AppliedRun {
+    pub(crate) base: Arc<Root>,
     pub(crate) position: LogPosition,
-    pub(crate) tables: Tables<S>,
+    pub(crate) tables: Tables,
     /// Their changes have the old objects.
-    pub(crate) transactions: Vec<Proposal<Changes<S>>>,
+    pub(crate) transactions: Vec<Proposal<Content>>,
     changes: usize,
 }
 
-impl<S: Schema> AppliedRun<S> {
-    pub(crate) fn on(base: Arc<Root<S>>) -> Self {
+impl AppliedRun {
+    pub(crate) fn on(base: Arc<Root>) -> Self {
         Self {
             position: base.position,
             tables: base.tables.clone(),
@@ -43,7 +47,7 @@ impl<S: Schema> AppliedRun<S> {
     }
 
     /// Whether a proposal may be added.
-    pub(crate) fn is_continued_by(&self, proposal: &Proposal<Changes<S>>) -> bool {
+    pub(crate) fn is_continued_by<T>(&self, proposal: &Proposal<T>) -> bool {
         self.position.is_continued_by(proposal.id)
             && (self.transactions.is_empty() || self.position.epoch == proposal.epoch)
     }
@@ -56,14 +60,14 @@ impl<S: Schema> AppliedRun<S> {
     /// relaxes the table's unique indexes instead.
     pub(crate) fn add(
         &mut self,
-        mut proposal: Proposal<Changes<S>>,
+        mut proposal: Proposal<Content>,
         recovering: bool,
     ) -> Result<(), String> {
         let tables = &mut self.tables;
         tables.plans.clear();
-        let changes = proposal.payload.events_mut();
+        let changes = proposal.payload.changes.events_mut();
         for at in 0..changes.len() {
-            let table = kind_of::<S>(changes[at].object()).table();
+            let table = changes[at].object().table();
             let apply = &mut || apply(tables, &mut changes[at], recovering);
             if let Err(what) = indexing(table, proposal.id.version, apply) {
                 for change in changes[..at].iter().rev() {
@@ -72,42 +76,67 @@ impl<S: Schema> AppliedRun<S> {
                 return Err(what);
             }
         }
-        for (place, change) in proposal.payload.iter().enumerate() {
-            tables.track_original(change, proposal.payload.original(place));
+        let mut originals = proposal.payload.originals.iter().peekable();
+        for (at, change) in changes.iter().enumerate() {
+            let original = originals.next_if(|(of, _)| *of == at);
+            tables.track_original(change, original.map(|(_, it)| Arc::clone(it)));
         }
         if proposal.is_restore_over(self.position.epoch) {
             // Otherwise the history would keep the whole replaced state.
-            proposal.payload.count_deleted();
+            proposal.payload.changes.count_deleted();
         }
         self.position = LogPosition::of(&proposal);
-        self.changes += proposal.payload.len().max(1);
+        self.changes += proposal.payload.changes.len().max(1);
         self.transactions.push(proposal);
         Ok(())
     }
-
-    /// Gives up the result, and returns the proposals.
-    pub(crate) fn into_proposals(self) -> impl Iterator<Item = Proposal<Changes<S>>> {
-        self.transactions.into_iter()
-    }
 }
 
-fn apply<S: Schema>(
-    tables: &mut Tables<S>,
-    change: &mut Event<S>,
-    recovering: bool,
-) -> Result<(), String> {
-    let kind = kind_of::<S>(change.object());
-    let result = (kind.apply)(tables, change);
+fn apply(tables: &mut Tables, change: &mut Event, recovering: bool) -> Result<(), String> {
+    let table = tables.any_mut(change.ordinal());
+    let result = apply_to(table, change);
     // A deletion cannot conflict.
     let may_conflict = recovering && !matches!(change, Event::Deleted(_));
-    if result.is_err() && may_conflict && (kind.relax_unique)(tables) {
-        return (kind.apply)(tables, change);
+    if result.is_err() && may_conflict && table.relax_unique() {
+        return apply_to(table, change);
     }
     result
 }
 
+/// Applies a committed change, and gives it its old object.
+fn apply_to(table: &mut dyn AnyTable, change: &mut Event) -> Result<(), String> {
+    let refused =
+        |error: WriteError, object: &DynObject| unapplied(&error, Some(object.erased().key_text()));
+    let given = match change {
+        Event::Created(new) => {
+            let inserted = table.insert(new);
+            return inserted.map_err(|error| refused(error.into(), new));
+        }
+        Event::Updated { old, new } => {
+            let stored = table.replace_in(table.slot_of(new), new, None);
+            old.replace(stored.map_err(|error| refused(error.into(), new))?)
+        }
+        Event::Deleted(logged) => {
+            let Some(slot) = table.slot_of(logged) else {
+                let (table, key) = (table.name(), logged.erased().key_text());
+                return Err(unapplied(
+                    &DeleteError::NotFound { table, key }.into(),
+                    None,
+                ));
+            };
+            if logged.kind().is_derived {
+                check_deleted(table.name(), logged.erased(), table.object(slot).erased())?;
+            }
+            Some(mem::replace(logged, table.remove_from(slot)))
+        }
+    };
+    // The change is applied, so a panic of the object's destructor must not fail it.
+    catch(|| drop(given));
+    Ok(())
+}
+
 /// Takes back the change that was applied last.
-fn undo<S: Schema>(tables: &mut Tables<S>, change: &Event<S>) {
+fn undo(tables: &mut Tables, change: &Event) {
     let mut inverse = match change.clone() {
         Event::Created(object) => Event::Deleted(object),
         Event::Deleted(object) => Event::Created(object),

@@ -1,18 +1,17 @@
-//! Lets code that was written for one schema work on the snapshots, transactions and events of a schema that extends it.
+//! Lets code that was written for one schema work on the snapshots and transactions of a schema that extends it.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::commit::write::WriteTx;
 use crate::schema::Schema;
-use crate::schema::event::Event;
+use crate::schema::def::SchemaDef;
 use crate::schema::extended::Schemas;
-use crate::view::snapshot::{Root, Snapshot};
+use crate::view::snapshot::{AnySnapshot, Root, Snapshot};
 
 /// This schema is `S`, or `S` [extends](crate::schema!#extending-a-schema) it, directly or through other schemas.
 ///
-/// With this bound, a library works on every store that has its tables, and only the outermost function is generic. If `S` is the schema
-/// itself, the conversions cost nothing.
+/// With this bound, a library works on every store that has its tables, and only the outermost function is generic. An [`Event`](crate::Event) needs no
+/// conversion, because it names no schema.
 ///
 /// ```
 /// # use serde::{Deserialize, Serialize};
@@ -52,12 +51,8 @@ pub trait BaseOf<S: Schema>: Schema {
 
     /// Runs a closure on the tables of this schema in a transaction. Its changes become changes of `tx`.
     ///
-    /// Within the closure, [`WriteTx::changes`] may lack the changes that were made before it.
+    /// Within the closure, [`WriteTx::changes`] has all changes of `tx`, also those in other tables.
     fn write<T>(tx: &mut WriteTx<'_, S>, write: impl FnOnce(&mut WriteTx<'_, Self>) -> T) -> T;
-
-    /// Returns an event, if its table belongs to this schema.
-    #[must_use]
-    fn event(event: &Event<S>) -> Option<Cow<'_, Event<Self>>>;
 }
 
 #[diagnostic::do_not_recommend]
@@ -66,64 +61,28 @@ where
     Schemas: Extends<S, B>,
 {
     fn view(view: Snapshot<S>) -> Snapshot<B> {
-        Schemas::view(view)
+        Snapshot::of(to_base(view.any, B::def()))
     }
 
     fn write<T>(tx: &mut WriteTx<'_, S>, write: impl FnOnce(&mut WriteTx<'_, B>) -> T) -> T {
-        Schemas::write(tx, write)
-    }
-
-    fn event(event: &Event<S>) -> Option<Cow<'_, Event<B>>> {
-        Schemas::event(event)
+        write(&mut WriteTx::of(tx.draft))
     }
 }
 
 /// The schema `S` is `B`, or extends it. The crate of an extension can implement this for all its bases at once, but not [`BaseOf`].
-pub trait Extends<S: Schema, B: Schema> {
-    /// Wraps an object of `B`.
-    fn wrap(object: B::Any) -> S::Any;
+pub trait Extends<S: Schema, B: Schema> {}
 
-    /// Returns the object, if its table belongs to `B`.
-    fn unwrap(object: &S::Any) -> Option<&B::Any>;
+impl<S: Schema> Extends<S, S> for Schemas {}
 
-    /// Implements [`BaseOf::view`].
-    #[must_use]
-    fn view(view: Snapshot<S>) -> Snapshot<B> {
-        let (position, tables) = (view.log_position(), view.tables_so_far().to_base());
-        Snapshot::new(Arc::new(Root { position, tables })).with_state(view.has_state())
+/// Returns a snapshot that neither shows nor keeps the tables of an extension.
+fn to_base(view: AnySnapshot, base: &'static SchemaDef) -> AnySnapshot {
+    let Root { position, tables } = &*view.root;
+    if tables.kinds().len() == base.kinds().len() {
+        return view;
     }
-
-    /// Implements [`BaseOf::write`].
-    fn write<T>(tx: &mut WriteTx<'_, S>, write: impl FnOnce(&mut WriteTx<'_, B>) -> T) -> T {
-        tx.lend(Self::wrap, write)
-    }
-
-    /// Implements [`BaseOf::event`].
-    #[must_use]
-    fn event(event: &Event<S>) -> Option<Cow<'_, Event<B>>> {
-        let event = event.map(|object| Self::unwrap(object).cloned());
-        event.map(Cow::Owned)
-    }
-}
-
-impl<S: Schema> Extends<S, S> for Schemas {
-    fn wrap(object: S::Any) -> S::Any {
-        object
-    }
-
-    fn unwrap(object: &S::Any) -> Option<&S::Any> {
-        Some(object)
-    }
-
-    fn view(view: Snapshot<S>) -> Snapshot<S> {
-        view
-    }
-
-    fn write<T>(tx: &mut WriteTx<'_, S>, write: impl FnOnce(&mut WriteTx<'_, S>) -> T) -> T {
-        write(tx)
-    }
-
-    fn event(event: &Event<S>) -> Option<Cow<'_, Event<S>>> {
-        Some(Cow::Borrowed(event))
+    let (position, tables) = (*position, tables.to_base(base.kinds()));
+    AnySnapshot {
+        root: Arc::new(Root { position, tables }).into(),
+        has_state: view.has_state,
     }
 }

@@ -3,17 +3,18 @@
 //! A portion skips the objects that have gained a referrer since the plan was made. If the target is one of them, a new plan covers the
 //! rest. So writers that add objects cost only the work for those objects.
 
-use crate::commit::integrity::{Integrity, Obstacle};
+use crate::commit::cascade::Obstacle;
+use crate::commit::draft::Draft;
 use crate::commit::portion::Deleted;
 use crate::commit::write::WriteTx;
 use crate::object::error::{DeleteError, RuleError};
-use crate::object::key::KeyBuf;
 use crate::object::reference::ReferenceError;
 use crate::schema::Schema;
 use crate::schema::cascade::Cascade;
 use crate::schema::deletion_plan::DeletionPlan;
 use crate::schema::event::Event;
 use crate::schema::kind::{Checked, Kind};
+use crate::schema::links::Links;
 use crate::schema::row::{ObjectId, Row};
 
 /// A portion, and the number of objects in the plan that it has made, if any.
@@ -51,33 +52,25 @@ impl<S: Schema> WriteTx<'_, S> {
         &mut self,
         key: &O::Key,
     ) -> Result<Deleted, DeleteError> {
-        Ok(self.cascade_portion::<O>(key, true)?.0)
+        let target = self.row_of::<O>(key);
+        Ok(self.draft.cascade_portion(target, true)?.0)
     }
+}
 
-    /// Unless it `may_resume` an earlier plan, the portion checks the whole cascade.
-    pub(crate) fn cascade_portion<O: Kind<S>>(
+impl Draft {
+    /// Unless it `may_resume` an earlier plan, the portion checks the whole cascade. `None` stands for a target that is gone.
+    pub(crate) fn cascade_portion(
         &mut self,
-        key: &O::Key,
-        may_resume: bool,
-    ) -> Result<CascadePortion, DeleteError> {
-        let Some(slot) = self.slot_of::<O>(key) else {
-            return Ok(Default::default());
-        };
-        let Some(integrity) = self.integrity else {
-            let count = self.delete_in_portion::<O>(slot, true)?.into();
-            return Ok((Deleted { count, more: false }, None));
-        };
-        let ordinal = O::ORDINAL;
-        self.delete_by_plan(integrity, Row { ordinal, slot }, may_resume)
-    }
-
-    #[inline(never)]
-    fn delete_by_plan(
-        &mut self,
-        integrity: &Integrity,
-        target: Row,
+        target: Option<Row>,
         mut may_resume: bool,
     ) -> Result<CascadePortion, DeleteError> {
+        let Some(target) = target else {
+            return Ok(Default::default());
+        };
+        let Some(links) = self.setting.links else {
+            let count = self.delete_in_portion(target, true)?.into();
+            return Ok((Deleted { count, more: false }, None));
+        };
         let id = self.tables.id_of(target);
         let portion = |tx: &mut Self, may_resume: bool| {
             let mut deleted = Deleted::default();
@@ -86,7 +79,7 @@ impl<S: Schema> WriteTx<'_, S> {
             // The rule may read any table, so no write drops the plan for it.
             let holds = |plan: &DeletionPlan| plan.was_refused || !tx.is_refused(target);
             if let Some(plan) = earlier.filter(|plan| may_resume && holds(plan)) {
-                match tx.follow(integrity, plan, &mut deleted) {
+                match tx.follow(links, plan, &mut deleted) {
                     Err(DeleteError::Rule(_)) => return Err(Undone::PlanAgain),
                     followed => followed?,
                 }
@@ -94,9 +87,9 @@ impl<S: Schema> WriteTx<'_, S> {
                     return Ok((deleted, None));
                 }
             }
-            let plan = tx.plan(integrity, target).map_err(DeleteError::from)?;
+            let plan = tx.plan(links, target).map_err(DeleteError::from)?;
             let objects = plan.objects();
-            tx.follow(integrity, plan, &mut deleted)?;
+            tx.follow(links, plan, &mut deleted)?;
             Ok((deleted, Some(objects)))
         };
         loop {
@@ -109,9 +102,9 @@ impl<S: Schema> WriteTx<'_, S> {
     }
 
     /// Checks that the whole cascade can be deleted, and returns a plan for it.
-    fn plan(&mut self, integrity: &Integrity, target: Row) -> Result<DeletionPlan, RuleError> {
-        let groups = self.cascade_of(integrity, target)?.groups();
-        match self.check_groups(integrity, &groups)? {
+    fn plan(&mut self, links: &Links, target: Row) -> Result<DeletionPlan, RuleError> {
+        let groups = self.cascade_of(links, target)?.groups();
+        match self.check_groups(&groups)? {
             Some(group) => Err(self.portion_too_large(group)),
             None => Ok(DeletionPlan::new(
                 target,
@@ -125,19 +118,19 @@ impl<S: Schema> WriteTx<'_, S> {
     /// Follows a plan to its end, or to the end of the portion. In the second case, keeps the plan and sets `more`.
     fn follow(
         &mut self,
-        integrity: &Integrity,
+        links: &Links,
         mut plan: DeletionPlan,
         deleted: &mut Deleted,
     ) -> Result<(), DeleteError> {
         while let Some(mut group) = plan.next_group(|id| self.tables.row_of(id)) {
-            if !group.is_empty() && !integrity.links.has_other_referrers(&self.tables, &group) {
+            if !group.is_empty() && !links.has_other_referrers(&self.tables, &group) {
                 if group.len() > 1 {
                     // A write may have opened this cycle since the plan was made.
-                    Cascade::of(&integrity.links, &self.tables, group.to_vec()).sort(&mut group);
+                    Cascade::of(links, &self.tables, group.to_vec()).sort(&mut group);
                 }
                 let first = group[0];
                 let is_first = deleted.count == 0;
-                match self.delete_all(integrity, &group, &self.room_in_portion(first, is_first)) {
+                match self.delete_all(&group, &self.room_in_portion(first, is_first)) {
                     Ok(()) => deleted.count += group.len(),
                     Err(Obstacle::Refused(error)) => return Err(error.into()),
                     Err(Obstacle::TooLarge) => return Err(self.portion_too_large(&group).into()),
@@ -156,9 +149,8 @@ impl<S: Schema> WriteTx<'_, S> {
 
     /// Whether a rule refuses the deletion of an object now.
     fn is_refused(&self, object: Row) -> bool {
-        let kind = &S::kinds()[object.ordinal];
-        let object = (kind.stored)(&self.tables, object.slot);
-        (kind.check_rules)(&Checked::Delete(&object), &self.tables).is_err()
+        let object = self.tables.object(object);
+        self.check(&Checked::Delete(&object)).is_err()
     }
 
     fn portion_too_large(&mut self, group: &[Row]) -> RuleError {
@@ -173,21 +165,22 @@ impl<S: Schema> WriteTx<'_, S> {
 
     /// Drops each plan from whose cascade a creation or an update may have taken an object, or whose deletion it may now prevent.
     #[cold]
-    pub(super) fn revise_plans<O: Kind<S>>(&mut self, object: &O, change: &Event<S>) {
-        let links = &self.integrity.expect("only references cause plans").links;
-        let id = ObjectId(O::ORDINAL, KeyBuf::of(object.key()).as_slice().into());
-        let targets = links.targets::<S, O>(object);
+    pub(super) fn revise_plans(&mut self, change: &Event) {
+        let links = self.setting.links.expect("only references cause plans");
+        let object = change.object();
+        let id = ObjectId(object.ordinal(), object.key().into());
+        let targets = links.targets(object);
         let mut plans = std::mem::take(&mut self.tables.plans);
-        let is_refused = |object| self.check::<O>(&Checked::Delete(object)).is_err();
-        retain(&mut plans, &|plan| {
+        let is_refused = |object| self.check(&Checked::Delete(object)).is_err();
+        plans.retain(|plan| {
             let position = plan.position(&id);
             if position.is_none() && targets.iter().all(|(id, _)| plan.position(id).is_none()) {
                 return self.tables.row_of(&plan.target).is_some();
             }
-            let old = change.old().and_then(O::unwrap);
+            let old = change.old();
             let belongs = if id == plan.target {
                 old.is_some()
-            } else if old.is_some_and(|old| links.targets::<S, O>(old) == targets) {
+            } else if old.is_some_and(|old| links.targets(old) == targets) {
                 true
             } else {
                 let mut targets = targets.iter();
@@ -198,9 +191,4 @@ impl<S: Schema> WriteTx<'_, S> {
         });
         self.tables.plans = plans;
     }
-}
-
-/// `Vec::retain` is large, so this function has no type parameter.
-fn retain(plans: &mut Vec<DeletionPlan>, keep: &dyn Fn(&DeletionPlan) -> bool) {
-    plans.retain(keep);
 }

@@ -11,7 +11,6 @@ use watch_queue::{DeferredWakeups, Queue};
 
 use crate::commit::retired::{Replaced, SmallList};
 use crate::commit::standing::Standing;
-use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::view::snapshot::Root;
@@ -22,11 +21,11 @@ use crate::wait::wait_for::Versions;
 use crate::wait::waiters::Waiters;
 
 /// What steps of the pipeline ask for.
-pub(crate) struct Effects<S: Schema> {
+pub(crate) struct Effects {
     /// Show a new committed state to readers.
-    pub(crate) publish: Option<Arc<Root<S>>>,
+    pub(crate) publish: Option<Arc<Root>>,
     /// Tell the watchers how it came about, in order.
-    pub(crate) news: SmallList<News<S>>,
+    pub(crate) news: SmallList<News>,
     /// Complete the tickets of finished transactions.
     pub(crate) complete: SmallList<(Arc<Ticket>, Verdict)>,
     /// Wake those that wait for another term or for a first state.
@@ -34,23 +33,23 @@ pub(crate) struct Effects<S: Schema> {
     /// End all watches, and all waits for a version.
     pub(crate) end: Option<AbortReason>,
     /// Free replaced states. Those of this replica's own commits are not among them: the next transaction frees those.
-    pub(crate) free: Vec<Replaced<S>>,
+    pub(crate) free: Vec<Replaced>,
     /// Whether `free` has a dropped restore. Freeing a whole state would hold up the log's thread, which may have to send heartbeats.
     pub(crate) frees_restore: bool,
 }
 
 /// A new committed version, and the events that lead to it.
-pub(crate) struct News<S: Schema> {
+pub(crate) struct News {
     pub(crate) version: Version,
-    pub(crate) events: Arc<[Event<S>]>,
+    pub(crate) events: Arc<[Event]>,
     /// The size of their old and new objects, if the store counts its size.
     pub(crate) bytes: usize,
     /// Whether they are the difference to an installed state. It may hide changes that match a watch, so all watchers must hear of it.
     pub(crate) is_installed: bool,
 }
 
-impl<S: Schema> News<S> {
-    pub(crate) fn of(version: Version, transaction: &Changes<S>) -> Self {
+impl News {
+    pub(crate) fn of(version: Version, transaction: &Changes) -> Self {
         Self {
             version,
             events: transaction.shared(),
@@ -60,7 +59,7 @@ impl<S: Schema> News<S> {
     }
 }
 
-impl<S: Schema> Effects<S> {
+impl Effects {
     pub(crate) fn new() -> Self {
         Self {
             publish: None,
@@ -85,15 +84,15 @@ impl<S: Schema> Effects<S> {
 ///
 /// Dropping this value runs them, in the order that `store_state.rs` documents. Create it before taking a lock: then it is dropped
 /// after the lock, even if the step panics.
-pub(crate) struct AfterStep<'a, S: Schema> {
-    committed: &'a Published<Root<S>>,
+pub(crate) struct AfterStep<'a> {
+    committed: &'a Published<Root>,
     versions: &'a Versions,
     standing: &'a Standing,
-    watchers: &'a Queue<Event<S>>,
+    watchers: &'a Queue<Event>,
     relay: &'a Arc<Relay>,
-    pub(crate) effects: Effects<S>,
+    pub(crate) effects: Effects,
     /// Wakes the tasks of watchers.
-    pub(crate) deliveries: SmallList<DeferredWakeups<Event<S>>>,
+    pub(crate) deliveries: SmallList<DeferredWakeups<Event>>,
     /// The values of revoked loans. Each may be the last holder of a whole state.
     pub(crate) revoked: Vec<Box<dyn Send>>,
     /// The newest committed version, if it has changed.
@@ -102,12 +101,12 @@ pub(crate) struct AfterStep<'a, S: Schema> {
     pub(crate) has_replaced_state: bool,
 }
 
-impl<'a, S: Schema> AfterStep<'a, S> {
+impl<'a> AfterStep<'a> {
     pub(crate) fn new(
-        committed: &'a Published<Root<S>>,
+        committed: &'a Published<Root>,
         versions: &'a Versions,
         standing: &'a Standing,
-        watchers: &'a Queue<Event<S>>,
+        watchers: &'a Queue<Event>,
         relay: &'a Arc<Relay>,
     ) -> Self {
         Self {
@@ -154,7 +153,7 @@ impl<'a, S: Schema> AfterStep<'a, S> {
     }
 }
 
-impl<S: Schema> Drop for AfterStep<'_, S> {
+impl Drop for AfterStep<'_> {
     fn drop(&mut self) {
         self.wake_watchers();
         if let Some(version) = self.reached {
@@ -175,7 +174,7 @@ impl<S: Schema> Drop for AfterStep<'_, S> {
     }
 }
 
-/// Drops a value on a new thread, or on this one if none can start. The code for threads is large, so this function has no type parameter.
+/// Drops a value on a new thread, or on this one if none can start.
 fn free_aside(value: Box<dyn Send>) {
     catch(|| drop(proposer::internal::threads::builder("free").spawn(|| drop(value))));
 }

@@ -6,7 +6,6 @@
 //! Before a thread decodes a transaction, it frees one that the history has evicted. The memory then stays in the allocator's cache of that
 //! thread. If the applying thread freed it, the threads would compete for the allocator's locks, and search its lists.
 
-use std::any::Any;
 use std::collections::VecDeque;
 use std::{iter, thread};
 
@@ -16,8 +15,9 @@ use proposer::internal::ahead::Ahead;
 use crate::commit::history::objects_to_drop;
 use crate::engine::read_ahead::{self, Stage};
 use crate::schema::changes::Changes;
+use crate::schema::def::SchemaDef;
+use crate::schema::logged::Content;
 use crate::schema::tables::Tables;
-use crate::schema::{Schema, kind_of};
 use crate::wait::panics::catch;
 
 /// The number of changes whose memory is loaded at once.
@@ -25,59 +25,49 @@ pub(super) const READ_AHEAD: usize = 32;
 
 /// Passes the decoded proposals to `apply`, in order and in parts. Stops before the first one that cannot be decoded, or if `apply` returns
 /// false.
-pub(super) fn decode<S: Schema>(
+pub(super) fn decode(
+    schema: &SchemaDef,
     encoded: &[Proposal<&[u8]>],
-    take_evicted: impl Fn() -> Vec<Changes<S>> + Sync,
-    mut apply: impl FnMut(Vec<Proposal<Changes<S>>>) -> bool,
+    take_evicted: impl Fn() -> Vec<Changes> + Sync,
+    mut apply: impl FnMut(Vec<Proposal<Content>>) -> bool,
 ) {
-    let decode = |part: &[Proposal<&[u8]>]| -> AnyPart {
+    let decode = |part: &[Proposal<&[u8]>]| {
         let mut decoded = Vec::with_capacity(part.len());
         let mut evicted = VecDeque::from(take_evicted());
         for &Proposal { id, epoch, payload } in part {
             read_ahead::of_queue(&evicted, |changes| changes, objects_to_drop);
             catch(|| drop(evicted.pop_front()));
-            let Ok(payload) = Changes::<S>::decode_unchecked(payload) else {
+            let Ok(payload) = Content::decode(schema, payload, |_, _| {}) else {
                 break;
             };
             decoded.push(Proposal { id, epoch, payload });
         }
         catch(|| drop(evicted));
-        Box::new(decoded)
+        (decoded, part.len())
     };
-    in_parts(encoded, &decode, &mut |decoded, len| {
-        let decoded: Vec<_> = *decoded.downcast().expect("the result of `decode`");
-        let is_whole = decoded.len() == len;
-        apply(decoded) && is_whole
-    });
-}
-
-/// Decoded proposals of any schema.
-type AnyPart = Box<dyn Any + Send>;
-type DecodePart<'a> = dyn Fn(&[Proposal<&[u8]>]) -> AnyPart + Sync + 'a;
-
-/// Does the work of [`decode`]. The code for threads is large, so this function has no type parameter.
-fn in_parts(
-    encoded: &[Proposal<&[u8]>],
-    decode: &DecodePart<'_>,
-    apply: &mut dyn FnMut(AnyPart, usize) -> bool,
-) {
     thread::scope(|scope| {
         let (mut ahead, parts) = Ahead::for_log(scope, encoded);
-        let mut jobs = parts.map(|part| move || (decode(part), part.len()));
-        iter::from_fn(|| ahead.next_of(&mut jobs)).all(|(decoded, len)| apply(decoded, len));
+        let decode = &decode;
+        let mut jobs = parts.map(|part| move || decode(part));
+        iter::from_fn(|| ahead.next_of(&mut jobs)).all(|(decoded, len)| {
+            let is_whole = decoded.len() == len;
+            apply(decoded) && is_whole
+        });
     });
 }
 
 /// Prefetches what the first changes of these proposals will read, if they are applied to these tables or to a later version of them.
-pub(super) fn read_ahead<S: Schema>(tables: &Tables<S>, proposals: &[Proposal<Changes<S>>]) {
+pub(super) fn read_ahead(tables: &Tables, proposals: &[Proposal<Content>]) {
     for proposal in proposals {
-        read_ahead::of_shared(&*proposal.payload);
+        read_ahead::of_shared(&*proposal.payload.changes);
     }
     for stage in Stage::ALL {
-        let changes = proposals.iter().flat_map(|proposal| &*proposal.payload);
+        let changes = proposals
+            .iter()
+            .flat_map(|proposal| &*proposal.payload.changes);
         for change in changes.take(8 * READ_AHEAD) {
             let object = change.object();
-            (kind_of::<S>(object).read_ahead_of_change)(tables, object, stage);
+            tables.any(object.ordinal()).read_ahead(object, stage);
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use proposer::{Epoch, HistoryError, Payload as _, Version};
+use proposer::{Epoch, HistoryError, Version};
 
 use crate::commit::options::StoreOptions;
 use crate::commit::packed::Packed;
@@ -12,12 +12,11 @@ use crate::engine::read_ahead::{self, Part};
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::tables::Tables;
-use crate::schema::{Schema, kind_of};
 use crate::wait::position::{Epochs, Position};
-use crate::watch::Watch;
+use crate::watch::any_watch::BOOKMARKS_EVERY;
 
 /// The changes of a committed transaction, with its position.
-pub(crate) type Past<S> = (Position, Arc<[Event<S>]>);
+pub(crate) type Past = (Position, Arc<[Event]>);
 
 /// Encoded size of the packed transactions that a watch unpacks at once.
 const PART_BYTES: usize = 256 << 10;
@@ -27,20 +26,20 @@ const CHANGES_MIN: usize = 10_000;
 const CHANGES_MAX: usize = 1 << 16;
 
 /// The transactions after a position.
-pub(crate) enum After<S: Schema> {
+pub(crate) enum After {
     /// All of them, up to the newest.
-    All(Vec<Past<S>>),
+    All(Vec<Past>),
     /// The first ones, because all would be too large.
-    Part(Vec<Past<S>>),
+    Part(Vec<Past>),
     /// The first ones, which are packed.
-    First(Vec<(Position, Packed<S>)>),
+    First(Vec<(Position, Packed)>),
 }
 
 /// Consecutive committed transactions of one epoch, up to the newest.
-pub(crate) struct History<S: Schema> {
+pub(crate) struct History {
     /// The older transactions. `entries` follow them.
-    packed: VecDeque<(Version, Packed<S>)>,
-    entries: VecDeque<(Version, Changes<S>)>,
+    packed: VecDeque<(Version, Packed)>,
+    entries: VecDeque<(Version, Changes)>,
     /// The version before the first entry.
     start: Version,
     epoch: Epoch,
@@ -51,10 +50,10 @@ pub(crate) struct History<S: Schema> {
     bytes: usize,
     bytes_max: usize,
     /// During a replay: the transactions that no longer fit. The threads that decode free them.
-    pub(crate) evicted: Option<Vec<Changes<S>>>,
+    pub(crate) evicted: Option<Vec<Changes>>,
 }
 
-impl<S: Schema> History<S> {
+impl History {
     pub(crate) fn new(changes_max: usize, bytes_max: usize) -> Self {
         Self {
             packed: VecDeque::new(),
@@ -73,14 +72,14 @@ impl<S: Schema> History<S> {
 
     /// Clears the history and returns what was in it. The next transaction must follow `version`, which is the first one
     /// of `epoch` if the epoch is new.
-    pub(crate) fn begin(&mut self, version: Version, epoch: Epoch) -> SmallList<Changes<S>> {
+    pub(crate) fn begin(&mut self, version: Version, epoch: Epoch) -> SmallList<Changes> {
         let mut forgotten = SmallList::new();
         self.forget(version, epoch, &mut forgotten);
         self.epochs.begin(version, epoch);
         forgotten
     }
 
-    fn forget(&mut self, version: Version, epoch: Epoch, forgotten: &mut SmallList<Changes<S>>) {
+    fn forget(&mut self, version: Version, epoch: Epoch, forgotten: &mut SmallList<Changes>) {
         while let Some((_, changes)) = self.entries.pop_front() {
             forgotten.push(changes);
         }
@@ -97,7 +96,7 @@ impl<S: Schema> History<S> {
     }
 
     /// Adapts the limit to the state that the next transactions lead to.
-    pub(crate) fn fit(&mut self, tables: &Tables<S>) {
+    pub(crate) fn fit(&mut self, tables: &Tables) {
         if self.is_sized_by_state {
             self.changes_max = tables.objects().clamp(CHANGES_MIN, CHANGES_MAX);
         }
@@ -108,8 +107,8 @@ impl<S: Schema> History<S> {
         &mut self,
         version: Version,
         epoch: Epoch,
-        changes: Changes<S>,
-        forgotten: &mut SmallList<Changes<S>>,
+        changes: Changes,
+        forgotten: &mut SmallList<Changes>,
     ) {
         if epoch != self.epoch || version != self.newest().next() {
             // There is a gap: the previous entries do not lead to this version.
@@ -153,7 +152,7 @@ impl<S: Schema> History<S> {
     }
 
     fn is_too_long(&self) -> bool {
-        let bookmarks_every = Watch::<S>::BOOKMARKS_EVERY as usize;
+        let bookmarks_every = BOOKMARKS_EVERY as usize;
         // An idle watcher must be able to resume from its newest bookmark.
         let changes_max = match self.packed.len() + self.entries.len() {
             transactions if self.is_sized_by_state && transactions <= bookmarks_every => {
@@ -165,17 +164,16 @@ impl<S: Schema> History<S> {
     }
 
     /// Returns the oldest transaction that is not packed, if it is not newer than `through`.
-    pub(crate) fn next_to_pack(&self, through: Version) -> Option<Changes<S>> {
+    pub(crate) fn next_to_pack(&self, through: Version) -> Option<Changes> {
         let (version, changes) = self.entries.front()?;
         (*version <= through).then(|| changes.clone())
     }
 
     /// Replaces the result of [`History::next_to_pack`], unless it was evicted meanwhile. The caller's clone keeps the objects alive, so
     /// none is dropped here.
-    pub(crate) fn replace(&mut self, changes: &Changes<S>, mut packed: Packed<S>) {
-        let is_same = |(_, oldest): &mut (Version, Changes<S>)| {
-            Arc::ptr_eq(&oldest.shared(), &changes.shared())
-        };
+    pub(crate) fn replace(&mut self, changes: &Changes, mut packed: Packed) {
+        let is_same =
+            |(_, oldest): &mut (Version, Changes)| Arc::ptr_eq(&oldest.shared(), &changes.shared());
         if let Some((version, entry)) = self.entries.pop_front_if(is_same) {
             // It may have been measured meanwhile.
             packed.kept_len = entry.kept_len();
@@ -188,7 +186,7 @@ impl<S: Schema> History<S> {
         &self,
         position: Position,
         bytes_max: usize,
-    ) -> Result<After<S>, HistoryError> {
+    ) -> Result<After, HistoryError> {
         let (asked, current) = (position.version, self.newest());
         let of_another_history = !position.is_of(self.epoch);
         if asked > current && !of_another_history {
@@ -239,7 +237,7 @@ impl<S: Schema> History<S> {
         self.changes
     }
 
-    /// Returns their [size](proposer::Payload::kept_len), in bytes.
+    /// Returns their [size](Changes::kept_len), in bytes.
     pub(crate) const fn bytes(&self) -> usize {
         self.bytes
     }
@@ -252,12 +250,11 @@ impl<S: Schema> History<S> {
 }
 
 /// Names what dropping an event reads: the counts of its object, and all of the old one, which the table no longer has.
-pub(super) fn objects_to_drop<S: Schema>(event: &Event<S>, part: Part) {
-    let read_ahead = kind_of::<S>(event.object()).read_ahead;
+pub(super) fn objects_to_drop(event: &Event, part: Part) {
     if let Some(old) = event.old() {
-        read_ahead(old, part);
+        old.read_ahead(part);
     }
     if matches!(part, Part::Struct) {
-        read_ahead(event.object(), part);
+        event.object().read_ahead(part);
     }
 }

@@ -11,7 +11,6 @@ use proposer::Version;
 
 use crate::schema::event::Event;
 use crate::schema::growth::Growth;
-use crate::schema::{Schema, kind_of};
 use crate::wait::sync::{Mutex, lock};
 
 /// For `store-inspect`: holds a value until the limit for watchers revokes it.
@@ -93,9 +92,9 @@ impl Loans {
     }
 
     /// Counts a commit, and revokes the oldest loans until the others keep at most `bytes_max`. Moves their values to `revoked`.
-    pub(crate) fn note<S: Schema>(
+    pub(crate) fn note(
         &mut self,
-        events: &[Event<S>],
+        events: &[Event],
         bytes_max: usize,
         revoked: &mut Vec<Box<dyn Send>>,
     ) {
@@ -104,8 +103,8 @@ impl Loans {
             let Some(newest) = self.0.last_mut() else {
                 return;
             };
-            if (kind_of::<S>(removed).version)(removed) <= newest.version {
-                let size = Growth::of::<S>(removed.clone()).len();
+            if removed.meta().version <= newest.version {
+                let size = Growth::of(removed).len();
                 newest.bytes += size;
                 bytes += size;
             }

@@ -1,17 +1,17 @@
 //! The commit pipeline: from an open transaction to a committed state and its events.
 //!
-//! A write passes through `transaction`, `write` and `pipeline` on its way to the log. It comes back
-//! through `store_state`, `pipeline` and `effects`.
+//! A write passes through `write`, `draft`, `transaction` and `pipeline` on its way to the log. It comes back through `store_state`,
+//! `pipeline` and `effects`. Only `write` and the other methods of `WriteTx` name a schema or a table's type.
 
 pub(crate) mod applied_run;
 pub(crate) mod base_of;
 mod cascade;
 pub(crate) mod cascade_portion;
+pub(crate) mod draft;
 pub(crate) mod effects;
 mod encoded;
 mod expiring;
 pub(crate) mod history;
-pub(crate) mod integrity;
 pub(crate) mod loan;
 pub(crate) mod options;
 pub(crate) mod packed;

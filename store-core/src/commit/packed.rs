@@ -6,43 +6,44 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use proposer::{DecodeError, Payload as _};
+use proposer::DecodeError;
 
 use crate::object::codec::purpose::meets_stowed;
 use crate::schema::changes::Changes;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
-use crate::schema::{Schema, kind_of};
+use crate::schema::kind_def::KindDef;
 use crate::wait::sync::{Mutex, lock};
 
 /// A past transaction. Clones share it.
-pub(crate) struct Packed<S: Schema> {
-    events: Arc<[PackedEvent<S>]>,
+#[derive(Clone)]
+pub(crate) struct Packed {
+    events: Arc<[PackedEvent]>,
     /// What the changes counted in the history.
     pub(crate) kept_len: usize,
 }
 
 /// A creation has no old object, and a deletion no new one.
-struct PackedEvent<S: Schema> {
-    old: Option<Arc<Slot<S>>>,
-    new: Option<Arc<Slot<S>>>,
+struct PackedEvent {
+    old: Option<Arc<Slot>>,
+    new: Option<Arc<Slot>>,
 }
 
-type Slot<S> = Mutex<Form<S>>;
+type Slot = Mutex<Form>;
 
-enum Form<S: Schema> {
-    Object(S::Any),
-    /// A creation of the object, as in the log.
-    Encoded(Arc<[u8]>),
+enum Form {
+    Object(DynObject),
+    Encoded(&'static KindDef, Arc<[u8]>),
 }
 
-impl<S: Schema> Packed<S> {
+impl Packed {
     pub(crate) fn changes(&self) -> usize {
         self.events.len()
     }
 
-    pub(crate) fn unpack(&self) -> Result<Arc<[Event<S>]>, DecodeError> {
-        let of = |slot: &Option<Arc<Slot<S>>>| slot.as_deref().map(unpack::<S>).transpose();
-        let event = |PackedEvent { old, new }: &PackedEvent<S>| match (of(old)?, of(new)?) {
+    pub(crate) fn unpack(&self) -> Result<Arc<[Event]>, DecodeError> {
+        let of = |slot: &Option<Arc<Slot>>| slot.as_deref().map(unpack).transpose();
+        let event = |PackedEvent { old, new }: &PackedEvent| match (of(old)?, of(new)?) {
             (None, Some(new)) => Ok(Event::Created(new)),
             (old, Some(new)) => Ok(Event::Updated { old, new }),
             (old, None) => Ok(Event::Deleted(old.expect("an event has an object"))),
@@ -51,52 +52,42 @@ impl<S: Schema> Packed<S> {
     }
 
     /// Returns changes that keep its objects alive, so that the caller can drop them without a lock.
-    pub(crate) fn into_objects(self) -> Changes<S> {
+    pub(crate) fn into_objects(self) -> Changes {
         let mut objects = Vec::new();
         for event in &*self.events {
             for slot in [&event.old, &event.new] {
-                if let Some(object) = slot.as_deref().and_then(object_in::<S>) {
+                if let Some(object) = slot.as_deref().and_then(object_in) {
                     objects.push(Event::Created(object));
                 }
             }
         }
-        Changes::with_len(Arc::<[_]>::from(objects), 0)
+        Changes::new(objects, 0)
     }
 }
 
-impl<S: Schema> Clone for Packed<S> {
-    fn clone(&self) -> Self {
-        Self {
-            events: Arc::clone(&self.events),
-            kept_len: self.kept_len,
-        }
-    }
-}
-
-fn object_in<S: Schema>(slot: &Slot<S>) -> Option<S::Any> {
+fn object_in(slot: &Slot) -> Option<DynObject> {
     match &*lock(slot) {
         Form::Object(object) => Some(object.clone()),
-        Form::Encoded(_) => None,
+        Form::Encoded(..) => None,
     }
 }
 
-fn unpack<S: Schema>(slot: &Slot<S>) -> Result<S::Any, DecodeError> {
-    let bytes = match &*lock(slot) {
+fn unpack(slot: &Slot) -> Result<DynObject, DecodeError> {
+    let (kind, bytes) = match &*lock(slot) {
         Form::Object(object) => return Ok(object.clone()),
-        Form::Encoded(bytes) => Arc::clone(bytes),
+        Form::Encoded(kind, bytes) => (*kind, Arc::clone(bytes)),
     };
-    let events = S::decode_changes(&bytes)?;
-    Ok(events.first().ok_or("no object")?.object().clone())
+    kind.decode(kind.format, &bytes)
 }
 
 /// Knows the slots that may still be encoded. It keeps none alive.
-pub(crate) struct Packer<S: Schema> {
+pub(crate) struct Packer {
     /// The objects that no packed transaction has removed, by their addresses.
-    stored: HashMap<usize, Weak<Slot<S>>>,
-    removed: Vec<Weak<Slot<S>>>,
+    stored: HashMap<usize, Weak<Slot>>,
+    removed: Vec<Weak<Slot>>,
 }
 
-impl<S: Schema> Packer<S> {
+impl Packer {
     pub(crate) fn new() -> Self {
         Self {
             stored: HashMap::new(),
@@ -105,20 +96,19 @@ impl<S: Schema> Packer<S> {
     }
 
     /// Packs the next committed changes, whose updates all have their old object.
-    pub(crate) fn pack(&mut self, changes: &Changes<S>) -> Packed<S> {
-        let address = |object| (kind_of::<S>(object).allocation)(object).address;
-        let slot = |object: &S::Any| Arc::new(Mutex::new(Form::Object(object.clone())));
+    pub(crate) fn pack(&mut self, changes: &Changes) -> Packed {
+        let slot = |object: &DynObject| Arc::new(Mutex::new(Form::Object(object.clone())));
         let mut events = Vec::with_capacity(changes.len());
         for event in changes.iter() {
             let old = event.removed().map(|old| {
-                let written = self.stored.remove(&address(old));
+                let written = self.stored.remove(&old.address());
                 let written = written.as_ref().and_then(Weak::upgrade);
                 written.unwrap_or_else(|| slot(old))
             });
             self.removed.extend(old.as_ref().map(Arc::downgrade));
             let new = event.added().map(|new| {
                 let slot = slot(new);
-                self.stored.insert(address(new), Arc::downgrade(&slot));
+                self.stored.insert(new.address(), Arc::downgrade(&slot));
                 slot
             });
             events.push(PackedEvent { old, new });
@@ -140,21 +130,19 @@ impl<S: Schema> Packer<S> {
 }
 
 /// Encodes an object, unless that would not shrink it. Returns false if something else still refers to the object.
-fn try_encode<S: Schema>(slot: &Slot<S>) -> bool {
+fn try_encode(slot: &Slot) -> bool {
     let Some(object) = object_in(slot) else {
         return true;
     };
-    let allocation = (kind_of::<S>(&object).allocation)(&object);
     // The slot has one reference, and this function the other.
-    if allocation.references > 2 {
+    if object.holders() > 2 {
         return false;
     }
     let mut bytes = Vec::new();
     // A stowed value is encoded already, and the next version of its object may share it.
-    if allocation.owns_memory
-        && !meets_stowed(|| S::encode_changes(&[Event::Created(object.clone())], &mut bytes))
-    {
-        *lock(slot) = Form::Encoded(bytes.into());
+    let kind = object.kind();
+    if kind.owns_memory && !meets_stowed(|| object.erased().encode(&mut bytes)) {
+        *lock(slot) = Form::Encoded(kind, bytes.into());
     }
     true
 }

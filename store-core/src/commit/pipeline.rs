@@ -33,7 +33,6 @@ use crate::commit::retired::{Backlog, Replaced, Retired, SmallList};
 use crate::commit::room::Room;
 use crate::commit::state_size::StateSize;
 use crate::commit::unread::UNREAD_BYTES_MAX;
-use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::growth::Growth;
@@ -42,7 +41,7 @@ use crate::view::snapshot::Root;
 use crate::wait::ticket::{Ticket, Verdict};
 use crate::wait::waiters::Waiters;
 
-pub(crate) struct Pipeline<S: Schema> {
+pub(crate) struct Pipeline {
     role: Role,
     /// Whether the last role before the end of the log, or the current one, is that of the leader.
     has_led_last: bool,
@@ -55,10 +54,10 @@ pub(crate) struct Pipeline<S: Schema> {
     incarnation: Incarnation,
     /// The epoch to use if this replica makes the very first transaction.
     first_epoch: Epoch,
-    committed: Arc<Root<S>>,
+    committed: Arc<Root>,
     /// The transactions that led to the committed state.
-    pub(crate) history: History<S>,
-    in_flight: VecDeque<InFlight<S>>,
+    pub(crate) history: History,
+    in_flight: VecDeque<InFlight>,
     bytes: usize,
     /// By how many bytes the transactions in flight grow the part of the state that counts towards the quota.
     growth: i64,
@@ -70,7 +69,7 @@ pub(crate) struct Pipeline<S: Schema> {
     /// The number of transactions committed here since the store was opened.
     transactions: u64,
     /// Replaced states, which the next transactions free.
-    retired: Backlog<S>,
+    retired: Backlog,
     /// Transactions whose state was dropped, because the log applied another proposal first. They wait for the log to report
     /// their outcome.
     unsettled: Vec<(ProposalId, Waiters)>,
@@ -103,11 +102,11 @@ impl Role {
 }
 
 /// A sequenced transaction that is not committed yet.
-struct InFlight<S: Schema> {
+struct InFlight {
     id: ProposalId,
     /// `None` unless this transaction ends its run.
-    root: Option<Arc<Root<S>>>,
-    changes: Changes<S>,
+    root: Option<Arc<Root>>,
+    changes: Changes,
     /// The number of changes in its run so far, including its own.
     run_changes: usize,
     bytes: usize,
@@ -117,13 +116,13 @@ struct InFlight<S: Schema> {
     waiters: Waiters,
 }
 
-impl<S: Schema> InFlight<S> {
+impl InFlight {
     fn growth_in_quota(&self) -> i64 {
         self.growth.unwrap_or_default().in_quota
     }
 
     /// Frees its state and its changes. Returns what remains.
-    fn retire(self, effects: &mut Effects<S>) -> (ProposalId, Waiters) {
+    fn retire(self, effects: &mut Effects) -> (ProposalId, Waiters) {
         effects.frees_restore |= self.begins_epoch;
         effects.free.push(Replaced {
             root: self.root,
@@ -134,18 +133,18 @@ impl<S: Schema> InFlight<S> {
 }
 
 /// What to do with a committed proposal.
-pub(crate) enum Decision<S: Schema> {
+pub(crate) enum Decision {
     Accepted,
     /// It is committed together with the next proposal.
     Joined,
     Skipped,
     /// This replica does not have the resulting state. Apply the changes to this state, and call [`Pipeline::commit_run`].
-    ApplyTo(Arc<Root<S>>),
+    ApplyTo(Arc<Root>),
 }
 
 /// The beginning of a transaction.
-pub(crate) struct Base<S: Schema> {
-    pub(crate) root: Arc<Root<S>>,
+pub(crate) struct Base {
+    pub(crate) root: Arc<Root>,
     pub(crate) is_committed: bool,
     pub(crate) role: Role,
     /// Whether the log has ended while this replica led.
@@ -153,11 +152,11 @@ pub(crate) struct Base<S: Schema> {
     /// The size of a payload above which the log has refused one.
     pub(crate) refused_above: Option<usize>,
     /// Replaced states that the transaction frees.
-    _retired: Retired<S>,
+    _retired: Retired,
 }
 
-impl<S: Schema> Pipeline<S> {
-    pub(crate) fn new(root: Arc<Root<S>>, options: &StoreOptions) -> Self {
+impl Pipeline {
+    pub(crate) fn new(root: Arc<Root>, options: &StoreOptions) -> Self {
         Self {
             role: Role::Follower(None),
             has_led_last: false,
@@ -205,7 +204,7 @@ impl<S: Schema> Pipeline<S> {
         }
     }
 
-    fn tip(&self) -> &Arc<Root<S>> {
+    fn tip(&self) -> &Arc<Root> {
         let newest = self.in_flight.back();
         let root = newest.map_or(Some(&self.committed), |newest| newest.root.as_ref());
         root.expect("a state because the log drops only whole runs")
@@ -225,7 +224,7 @@ impl<S: Schema> Pipeline<S> {
     pub(crate) fn measure_in_flight(&mut self) {
         for transaction in &mut self.in_flight {
             if transaction.growth.is_none() {
-                transaction.growth = self.size.measure(&mut transaction.changes);
+                transaction.growth = self.size.measure(&mut transaction.changes, None);
                 self.growth += transaction.growth_in_quota();
             }
         }
@@ -237,7 +236,7 @@ impl<S: Schema> Pipeline<S> {
     }
 
     /// Wakes the first task that waits for room, if there is room.
-    pub(crate) fn admit_task(&mut self, effects: &mut Effects<S>) {
+    pub(crate) fn admit_task(&mut self, effects: &mut Effects) {
         if !self.room.tasks.is_empty()
             && self.has_room()
             && let Some(ticket) = self.room.take_first()
@@ -253,9 +252,9 @@ impl<S: Schema> Pipeline<S> {
 }
 
 /// Steps of a writer.
-impl<S: Schema> Pipeline<S> {
+impl Pipeline {
     /// Begins a transaction on the tip.
-    pub(crate) fn begin(&mut self) -> Base<S> {
+    pub(crate) fn begin(&mut self) -> Base {
         Base {
             root: Arc::clone(self.tip()),
             is_committed: self.in_flight.is_empty(),
@@ -274,7 +273,7 @@ impl<S: Schema> Pipeline<S> {
     /// If the base was dropped meanwhile.
     pub(crate) fn wait_for(
         &mut self,
-        base: &Arc<Root<S>>,
+        base: &Arc<Root>,
         ticket: &Arc<Ticket>,
         abandoned: &mut Vec<Arc<Ticket>>,
     ) -> Result<bool, AbortReason> {
@@ -290,7 +289,7 @@ impl<S: Schema> Pipeline<S> {
     ///
     /// # Errors
     /// If the base was dropped meanwhile, this replica does not lead, or the log has ended.
-    pub(crate) fn next_id(&self, base: &Arc<Root<S>>) -> Result<ProposalId, AbortReason> {
+    pub(crate) fn next_id(&self, base: &Arc<Root>) -> Result<ProposalId, AbortReason> {
         let term = self.role.term()?;
         self.refuse_dropped(base)?;
         Ok(ProposalId {
@@ -300,7 +299,7 @@ impl<S: Schema> Pipeline<S> {
         })
     }
 
-    fn refuse_dropped(&self, base: &Arc<Root<S>>) -> Result<(), AbortReason> {
+    fn refuse_dropped(&self, base: &Arc<Root>) -> Result<(), AbortReason> {
         if Arc::ptr_eq(self.tip(), base) {
             Ok(())
         } else {
@@ -308,28 +307,32 @@ impl<S: Schema> Pipeline<S> {
         }
     }
 
-    /// Adds a transaction with the ID that [`next_id`](Self::next_id) has just returned. Returns its proposal for the log.
+    /// Adds a transaction with the ID that [`next_id`](Self::next_id) has just returned. Returns its position.
     ///
-    /// If `epoch` is given, the transaction begins a new history.
+    /// If `new_epoch` is given, the transaction begins a new history.
     pub(crate) fn sequence(
         &mut self,
         id: ProposalId,
-        epoch: Option<Epoch>,
-        tables: Tables<S>,
-        changes: Changes<S>,
+        new_epoch: Option<Epoch>,
+        tables: Tables,
+        mut changes: Changes,
         growth: Option<Growth>,
         author: &Arc<Ticket>,
-    ) -> Proposal<Changes<S>> {
-        let bytes = proposer::Payload::encoded_len(&changes);
-        let proposal = Proposal {
-            id,
-            epoch: epoch.unwrap_or_else(|| self.epoch()),
-            payload: changes,
+    ) -> LogPosition {
+        debug_assert!(
+            id.version.follows(self.tip().position.version),
+            "invariant 1: each version follows the one before"
+        );
+        let position = LogPosition {
+            version: id.version,
+            epoch: new_epoch.unwrap_or_else(|| self.epoch()),
+            term: id.term,
+            incarnation: id.incarnation,
         };
-        let (position, mut changes) = (LogPosition::of(&proposal), proposal.payload.clone().bare());
+        let bytes = changes.encoded_len();
         self.bytes += bytes;
         // Counting may have begun just now.
-        let growth = growth.or_else(|| self.size.measure(&mut changes));
+        let growth = growth.or_else(|| self.size.measure(&mut changes, None));
         self.growth += growth.unwrap_or_default().in_quota;
         self.in_flight.push_back(InFlight {
             id,
@@ -338,10 +341,10 @@ impl<S: Schema> Pipeline<S> {
             changes,
             bytes,
             growth,
-            begins_epoch: epoch.is_some(),
+            begins_epoch: new_epoch.is_some(),
             waiters: Waiters::of(author),
         });
-        proposal
+        position
     }
 
     /// Adds the newest transaction to the run of its predecessor, because the log ends both together. Call it while holding the base of the
@@ -375,7 +378,7 @@ impl<S: Schema> Pipeline<S> {
 }
 
 /// Steps of the log.
-impl<S: Schema> Pipeline<S> {
+impl Pipeline {
     /// Decides about a committed proposal. `joined` says how many proposals right before it were [`Decision::Joined`].
     ///
     /// All replicas skip the same proposals, so the rule also applies to a replica's own ones.
@@ -383,8 +386,8 @@ impl<S: Schema> Pipeline<S> {
         &mut self,
         id: ProposalId,
         joined: usize,
-        effects: &mut Effects<S>,
-    ) -> Decision<S> {
+        effects: &mut Effects,
+    ) -> Decision {
         if joined == 0 && !self.committed.position.is_continued_by(id) {
             self.skip(id, effects);
             return Decision::Skipped;
@@ -393,6 +396,10 @@ impl<S: Schema> Pipeline<S> {
             return Decision::ApplyTo(Arc::clone(&self.committed));
         };
         let Some(root) = own.root.take() else {
+            debug_assert!(
+                joined + 1 < self.in_flight.len(),
+                "invariant 2: the last transaction in flight has its state"
+            );
             return Decision::Joined;
         };
         let mut forgotten = SmallList::new();
@@ -418,9 +425,9 @@ impl<S: Schema> Pipeline<S> {
     /// Commits proposals that this replica has applied itself. Returns them if their base is no longer the committed state.
     pub(crate) fn commit_run(
         &mut self,
-        run: AppliedRun<S>,
-        effects: &mut Effects<S>,
-    ) -> Option<AppliedRun<S>> {
+        run: AppliedRun,
+        effects: &mut Effects,
+    ) -> Option<AppliedRun> {
         if !Arc::ptr_eq(&run.base, &self.committed) {
             return Some(run);
         }
@@ -430,7 +437,7 @@ impl<S: Schema> Pipeline<S> {
         self.drop_in_flight(effects);
         self.history.fit(&run.tables);
         for Proposal { id, epoch, payload } in run.transactions {
-            let changes = payload.bare();
+            let changes = payload.changes;
             self.transactions += 1;
             effects.news.push(News::of(id.version, &changes));
             self.history
@@ -446,12 +453,11 @@ impl<S: Schema> Pipeline<S> {
         None
     }
 
-    fn publish(
-        &mut self,
-        root: Arc<Root<S>>,
-        forgotten: SmallList<Changes<S>>,
-        effects: &mut Effects<S>,
-    ) {
+    fn publish(&mut self, root: Arc<Root>, forgotten: SmallList<Changes>, effects: &mut Effects) {
+        debug_assert!(
+            !Arc::ptr_eq(&root, &self.committed),
+            "invariant 3: each state is published once, so a transaction recognizes its base"
+        );
         let (before, after) = (self.committed.position, root.position);
         if after.epoch != before.epoch && after.version != before.version.next() {
             (self.led_from, effects.announce) = (after.version, true);
@@ -465,14 +471,14 @@ impl<S: Schema> Pipeline<S> {
 
     /// Skips a proposal. The new position rejects everything that was built on it; it is part of the state, so every replica does
     /// the same, even after a restore.
-    fn skip(&mut self, id: ProposalId, effects: &mut Effects<S>) {
+    fn skip(&mut self, id: ProposalId, effects: &mut Effects) {
         let position = self.committed.position.having_skipped(id);
         if position != self.committed.position {
             let tables = self.committed.tables.clone();
             let root = Arc::new(Root { position, tables });
             self.publish(root, SmallList::new(), effects);
             let attempt = (position.term, position.incarnation);
-            let is_barred = |first: &InFlight<S>| (first.id.term, first.id.incarnation) < attempt;
+            let is_barred = |first: &InFlight| (first.id.term, first.id.incarnation) < attempt;
             if self.in_flight.front().is_none_or(is_barred) {
                 self.supersede(effects);
             }
@@ -483,13 +489,13 @@ impl<S: Schema> Pipeline<S> {
     }
 
     /// Continues from the committed state, because the log applied something else than the transactions in flight.
-    fn supersede(&mut self, effects: &mut Effects<S>) {
+    fn supersede(&mut self, effects: &mut Effects) {
         self.free_replaced(effects);
         self.drop_in_flight(effects);
     }
 
     /// Drops all transactions in flight. They wait for their outcome in `unsettled`.
-    fn drop_in_flight(&mut self, effects: &mut Effects<S>) {
+    fn drop_in_flight(&mut self, effects: &mut Effects) {
         if !self.in_flight.is_empty() {
             self.incarnation = self.incarnation.next();
         }
@@ -500,7 +506,7 @@ impl<S: Schema> Pipeline<S> {
     }
 
     /// Completes a dropped transaction that waits for its outcome, if there is one with this ID.
-    fn settle_one(&mut self, id: ProposalId, verdict: Verdict, effects: &mut Effects<S>) {
+    fn settle_one(&mut self, id: ProposalId, verdict: Verdict, effects: &mut Effects) {
         let mut unsettled = self.unsettled.iter();
         if let Some(at) = unsettled.position(|(unsettled, _)| *unsettled == id) {
             effects.complete(self.unsettled.remove(at).1, verdict);
@@ -508,7 +514,7 @@ impl<S: Schema> Pipeline<S> {
     }
 
     /// Drops the transactions of an outcome.
-    pub(crate) fn settle(&mut self, outcome: &Outcome, effects: &mut Effects<S>) {
+    pub(crate) fn settle(&mut self, outcome: &Outcome, effects: &mut Effects) {
         if let Outcome::Aborted {
             reason: AbortReason::TooLarge { max, .. },
             ..
@@ -547,10 +553,10 @@ impl<S: Schema> Pipeline<S> {
     /// They are not a transaction, so a watch cannot resume from before them.
     pub(crate) fn restore(
         &mut self,
-        root: Arc<Root<S>>,
-        difference: Vec<Event<S>>,
+        root: Arc<Root>,
+        difference: Vec<Event>,
         bytes: usize,
-        effects: &mut Effects<S>,
+        effects: &mut Effects,
     ) {
         let LogPosition { version, epoch, .. } = root.position;
         self.has_state = true;
@@ -571,7 +577,7 @@ impl<S: Schema> Pipeline<S> {
     }
 
     /// Replaces the tables of the committed state without a transaction. Nothing is in flight.
-    pub(crate) fn alter_tables(&mut self, tables: Tables<S>, effects: &mut Effects<S>) {
+    pub(crate) fn alter_tables(&mut self, tables: Tables, effects: &mut Effects) {
         let position = self.committed.position;
         let root = Arc::new(Root { position, tables });
         self.publish(root, SmallList::new(), effects);
@@ -579,25 +585,25 @@ impl<S: Schema> Pipeline<S> {
     }
 
     /// Frees the base of a run, so that the run need not copy what it changes. Nobody may read the committed state until the run is committed.
-    pub(crate) fn give_up_base(&mut self, run: &mut AppliedRun<S>, effects: &mut Effects<S>) {
+    pub(crate) fn give_up_base(&mut self, run: &mut AppliedRun, effects: &mut Effects) {
         if Arc::ptr_eq(&run.base, &self.committed) {
-            self.alter_tables(Tables::none(), effects);
+            self.alter_tables(Tables::new(&[]), effects);
             run.base = Arc::clone(&self.committed);
         }
     }
 
-    pub(crate) fn lead(&mut self, term: Term, effects: &mut Effects<S>) {
+    pub(crate) fn lead(&mut self, term: Term, effects: &mut Effects) {
         self.set_role(Role::Leader(term), effects);
         self.led_from = self.committed.position.version;
         (self.has_state, self.refused_above) = (true, None);
         self.incarnation = Incarnation::ZERO;
     }
 
-    pub(crate) fn follow(&mut self, leader: Option<Peer>, effects: &mut Effects<S>) {
+    pub(crate) fn follow(&mut self, leader: Option<Peer>, effects: &mut Effects) {
         self.set_role(Role::Follower(leader), effects);
     }
 
-    fn set_role(&mut self, role: Role, effects: &mut Effects<S>) {
+    fn set_role(&mut self, role: Role, effects: &mut Effects) {
         self.has_led_last = matches!(role, Role::Leader(_));
         self.role = role;
         effects.announce = true;
@@ -605,7 +611,7 @@ impl<S: Schema> Pipeline<S> {
     }
 
     /// Ends the pipeline: no transaction starts or commits any more. If called again, keeps the first reason.
-    pub(crate) fn end(&mut self, reason: AbortReason, effects: &mut Effects<S>) {
+    pub(crate) fn end(&mut self, reason: AbortReason, effects: &mut Effects) {
         if !matches!(self.role, Role::Ended(_)) {
             self.role = Role::Ended(reason.clone());
         }
@@ -617,7 +623,7 @@ impl<S: Schema> Pipeline<S> {
     }
 
     /// Frees all replaced states now, instead of during the next transactions.
-    pub(crate) fn free_replaced(&mut self, effects: &mut Effects<S>) {
+    pub(crate) fn free_replaced(&mut self, effects: &mut Effects) {
         self.retired.take_all(&mut effects.free);
     }
 

@@ -1,6 +1,7 @@
 //! Deletes the objects of a query in portions that fit into one transaction.
 
-use crate::commit::write::{Size, WriteTx};
+use crate::commit::draft::{Draft, Size};
+use crate::commit::write::WriteTx;
 use crate::object::error::DeleteError;
 use crate::object::query::limited::Limited;
 use crate::schema::Schema;
@@ -55,25 +56,36 @@ impl<S: Schema> WriteTx<'_, S> {
         query: impl Into<Limited<O>>,
     ) -> Result<Deleted, DeleteError> {
         let Limited { query, limit } = query.into();
-        let cursor = Cursor::new(self.tables().0.get::<O>(), &query);
+        let cursor = Cursor::new(self.tables().table::<O>(), &query);
+        self.draft.delete_portion(O::ORDINAL, &cursor, limit)
+    }
+}
+
+impl Draft {
+    fn delete_portion(
+        &mut self,
+        ordinal: usize,
+        cursor: &Cursor,
+        limit: usize,
+    ) -> Result<Deleted, DeleteError> {
         let start = Place::default();
         let Portion { count, rest } =
-            self.step(|tx| tx.delete_after::<O>(&cursor, &start, limit, usize::MAX))?;
+            self.step(|tx| tx.delete_after(ordinal, cursor, &start, limit, usize::MAX))?;
         let more = rest.is_some();
         Ok(Deleted { count, more })
     }
 
     /// Deletes the next portion after a place: at most `limit` objects, in at most `steps_max` steps. An error does not undo deletions.
-    #[inline(never)]
-    pub(crate) fn delete_after<O: Kind<S>>(
+    pub(crate) fn delete_after(
         &mut self,
+        ordinal: usize,
         cursor: &Cursor,
         after: &Place,
         limit: usize,
         steps_max: usize,
     ) -> Result<Portion, DeleteError> {
-        let before = self.tables().0.clone();
-        let (table, view) = (before.get::<O>(), before.get::<O>().view());
+        let before = self.tables.clone();
+        let (table, view) = (before.any(ordinal), before.any(ordinal).view());
         let (mut count, mut last, mut pass) = (0, None, cursor.pass());
         pass.entries_max = steps_max;
         for step in cursor.steps(&view, &mut pass, after) {
@@ -81,12 +93,11 @@ impl<S: Schema> WriteTx<'_, S> {
                 break;
             }
             // A cascade may have deleted the object already.
-            let slot = step
-                .slot
-                .and_then(|slot| self.slot_of::<O>(table.row(slot).key()));
+            let now = self.tables.any(ordinal);
+            let slot = step.slot.and_then(|slot| now.slot_of(&table.object(slot)));
             let fits = match slot {
                 _ if step.is_beyond_limit => false,
-                Some(slot) => self.delete_in_portion::<O>(slot, count == 0)?,
+                Some(slot) => self.delete_in_portion(Row { ordinal, slot }, count == 0)?,
                 None => true,
             };
             if !fits {
@@ -101,16 +112,16 @@ impl<S: Schema> WriteTx<'_, S> {
     }
 
     /// Deletes an object, and returns true, if it belongs to the portion. The first one of a call does, or the call fails.
-    pub(super) fn delete_in_portion<O: Kind<S>>(
+    pub(super) fn delete_in_portion(
         &mut self,
-        slot: u32,
+        object: Row,
         is_first: bool,
     ) -> Result<bool, DeleteError> {
-        let ordinal = O::ORDINAL;
-        let object = Row { ordinal, slot };
-        // A lent transaction does not have the earlier changes, but it counts their bytes.
-        let (is_alone, fits) = (self.bytes() == 0, self.room_in_portion(object, is_first));
-        if self.delete_if::<O>(slot, &|size| is_alone || fits(size))? {
+        let (is_alone, fits) = (
+            self.changes.is_empty(),
+            self.room_in_portion(object, is_first),
+        );
+        if self.delete_if(object, &|size| is_alone || fits(size))? {
             return Ok(true);
         }
         self.end_portion(object, is_first).map(|()| false)
@@ -121,12 +132,12 @@ impl<S: Schema> WriteTx<'_, S> {
         &self,
         object: Row,
         is_first: bool,
-    ) -> impl Fn(Size) -> bool + use<S> {
-        let limits = self.limits();
+    ) -> impl Fn(Size) -> bool + use<> {
+        let limits = self.setting.limits;
         // Another call still makes progress, so that deletions in several tables work in portions.
         let may_exceed = is_first && !self.portion_ends.contains(&object);
         // One object is exempt from the log's limit.
-        let is_alone = self.bytes() == 0;
+        let is_alone = self.changes.is_empty();
         move |Size { changes, bytes }| {
             is_alone && changes == 1
                 || changes <= limits.portion_changes && bytes <= limits.portion_bytes

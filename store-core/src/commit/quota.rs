@@ -2,9 +2,10 @@
 
 use proposer::AbortReason;
 
+use crate::object::meta::Meta;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
 use crate::schema::growth::Growth;
-use crate::schema::{Schema, kind_of};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Quota {
@@ -30,16 +31,19 @@ impl Usage {
     /// Returns the refusal for a transaction, if it grows the state beyond the quota.
     ///
     /// A new version or time may take a few bytes more than the old one. The program has no say in that, so it is no growth.
-    #[inline(never)]
-    pub(crate) fn refusal<S: Schema>(
-        self,
-        changes: &[Event<S>],
-        measured: Growth,
-    ) -> Option<AbortReason> {
-        let content = content_len::<S>;
+    pub(crate) fn refusal(self, changes: &[Event], measured: Growth) -> Option<AbortReason> {
         let grows = || {
-            let added: u64 = changes.iter().filter_map(Event::added).map(content).sum();
-            added > changes.iter().filter_map(Event::removed).map(content).sum()
+            let added: u64 = changes
+                .iter()
+                .filter_map(Event::added)
+                .map(content_len)
+                .sum();
+            added
+                > changes
+                    .iter()
+                    .filter_map(Event::removed)
+                    .map(content_len)
+                    .sum()
         };
         let excess = self.excess(measured.in_quota.try_into().ok()?);
         excess.filter(|_| !self.quota.is_soft && grows())
@@ -47,15 +51,15 @@ impl Usage {
 }
 
 /// Measures a backup while a restore reads it, so that a state which the quota will refuse need not fit into memory.
-pub(crate) struct Intake<S: Schema> {
+pub(crate) struct Intake {
     usage: Usage,
     bytes: u64,
     content: u64,
     /// The objects that `content` lacks. Measuring it copies each object, so that waits until `bytes` is too large.
-    unmeasured: Vec<S::Any>,
+    unmeasured: Vec<DynObject>,
 }
 
-impl<S: Schema> Intake<S> {
+impl Intake {
     /// Returns `None` if the quota refuses no restore.
     pub(crate) fn new(usage: Usage) -> Option<Self> {
         (!usage.quota.is_soft).then_some(Self {
@@ -67,14 +71,14 @@ impl<S: Schema> Intake<S> {
     }
 
     /// Counts an object. Returns whether the restore may still need it.
-    pub(crate) fn admits(&mut self, object: &S::Any) -> bool {
-        self.bytes += len::<S>(object.clone());
+    pub(crate) fn admits(&mut self, object: &DynObject) -> bool {
+        self.bytes += len(object);
         if self.refusal().is_none() {
             self.unmeasured.push(object.clone());
         }
         if self.is_excess(self.bytes) {
             let unmeasured = self.unmeasured.drain(..);
-            self.content += unmeasured.map(|it| content_len::<S>(&it)).sum::<u64>();
+            self.content += unmeasured.map(|it| content_len(&it)).sum::<u64>();
         }
         self.refusal().is_none()
     }
@@ -92,12 +96,12 @@ impl<S: Schema> Intake<S> {
 }
 
 /// Returns the bytes that an object takes of the quota.
-fn len<S: Schema>(object: S::Any) -> u64 {
-    Growth::of::<S>(object).in_quota.cast_unsigned()
+fn len(object: &DynObject) -> u64 {
+    Growth::of(object).in_quota.cast_unsigned()
 }
 
 /// Like [`len`], without the object's version and times.
-fn content_len<S: Schema>(object: &S::Any) -> u64 {
-    let content = (kind_of::<S>(object).without_meta)(object);
-    len::<S>(content.unwrap_or_else(|| object.clone()))
+fn content_len(object: &DynObject) -> u64 {
+    let content = object.with_meta(Meta::default());
+    len(content.as_ref().unwrap_or(object))
 }

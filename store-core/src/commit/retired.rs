@@ -16,7 +16,6 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::view::snapshot::Root;
 
@@ -25,38 +24,38 @@ pub(crate) type SmallList<T> = SmallVec<T, 1>;
 
 /// What one commit has replaced.
 #[expect(dead_code, reason = "only kept to be dropped")]
-pub(crate) struct Replaced<S: Schema> {
-    pub(crate) root: Option<Arc<Root<S>>>,
-    pub(crate) forgotten: SmallList<Changes<S>>,
+pub(crate) struct Replaced {
+    pub(crate) root: Option<Arc<Root>>,
+    pub(crate) forgotten: SmallList<Changes>,
 }
 
 /// The replaced states that one transaction frees.
-pub(crate) type Retired<S> = [Option<Replaced<S>>; 2];
+pub(crate) type Retired = [Option<Replaced>; 2];
 
 /// From this backlog on, each transaction frees two entries, so that the backlog shrinks again after a burst.
 const BACKLOG_HIGH: usize = 64;
 
 /// Replaced states that wait for a transaction to free them.
-pub(crate) struct Backlog<S: Schema>(VecDeque<Replaced<S>>);
+pub(crate) struct Backlog(VecDeque<Replaced>);
 
-impl<S: Schema> Backlog<S> {
+impl Backlog {
     pub(crate) const fn new() -> Self {
         Self(VecDeque::new())
     }
 
-    pub(crate) fn add(&mut self, replaced: Replaced<S>) {
+    pub(crate) fn add(&mut self, replaced: Replaced) {
         self.0.push_back(replaced);
     }
 
     /// Removes what one transaction should free.
-    pub(crate) fn take_next(&mut self) -> Retired<S> {
+    pub(crate) fn take_next(&mut self) -> Retired {
         let first = self.0.pop_front();
         let is_high = self.0.len() >= BACKLOG_HIGH;
         [first, self.0.pop_front_if(|_| is_high)]
     }
 
     /// Moves everything to `free`.
-    pub(crate) fn take_all(&mut self, free: &mut Vec<Replaced<S>>) {
+    pub(crate) fn take_all(&mut self, free: &mut Vec<Replaced>) {
         while let Some(replaced) = self.0.pop_front() {
             free.push(replaced);
         }

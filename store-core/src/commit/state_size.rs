@@ -9,15 +9,13 @@ use std::{iter, thread};
 use proposer::internal::ahead::Ahead;
 
 use crate::engine::Share;
-use crate::schema::Schema;
 use crate::schema::changes::Changes;
 use crate::schema::event::Event;
 use crate::schema::growth::Growth;
-use crate::view::read::Read as _;
-use crate::view::snapshot::Snapshot;
+use crate::schema::tables::Tables;
 
 /// From this number of objects on, several threads count them.
-const THREADED_MIN: u64 = 10_000;
+const THREADED_MIN: usize = 10_000;
 const SHARES: usize = 4;
 
 /// Change it only while the committed state cannot change otherwise, and in the same step of the pipeline.
@@ -42,38 +40,21 @@ impl StateSize {
     }
 
     /// Counts all objects of the committed state, unless counting has begun already.
-    pub(crate) fn begin<S: Schema>(&self, committed: &Snapshot<S>) {
-        let of_share = |share| {
-            let mut sum = Growth::default();
-            for kind in S::kinds() {
-                (kind.scan)(committed.tables().0, share, &mut |object| {
-                    sum = sum + Growth::of::<S>(object);
-                });
-            }
-            sum
-        };
-        self.begin_with(committed.objects(), &of_share);
-    }
-
-    fn begin_with(&self, objects: u64, of_share: &(dyn Fn(Share) -> Growth + Sync)) {
+    pub(crate) fn begin(&self, committed: &Tables) {
         self.0.get_or_init(|| {
             let totals = Totals::default();
-            totals.add(sum_of_shares(objects, of_share));
+            totals.add(total(committed));
             totals
         });
     }
 
-    /// Returns by how much these changes will grow the state, if counting has begun. Updates must have their old objects.
-    #[inline]
-    pub(crate) fn measure<S: Schema>(&self, changes: &mut Changes<S>) -> Option<Growth> {
-        self.0.get().map(|_| changes.measure())
+    /// Like [`Changes::measure`], if counting has begun.
+    pub(crate) fn measure(&self, changes: &mut Changes, added: Option<Growth>) -> Option<Growth> {
+        self.0.get().map(|_| changes.measure(added))
     }
 
     /// Like [`measure`](Self::measure), for the difference between two states. Also returns the size of its old and new objects.
-    pub(crate) fn measure_difference<S: Schema>(
-        &self,
-        events: &[Event<S>],
-    ) -> Option<(Growth, usize)> {
+    pub(crate) fn measure_difference(&self, events: &[Event]) -> Option<(Growth, usize)> {
         self.0.get()?;
         let (added, removed) = (Growth::added(events), Growth::removed(events));
         Some((added - removed, (added + removed).len()))
@@ -96,9 +77,15 @@ impl Totals {
     }
 }
 
-/// The code for threads is large, so this function has no type parameter.
-fn sum_of_shares(objects: u64, of_share: &(dyn Fn(Share) -> Growth + Sync)) -> Growth {
-    if objects < THREADED_MIN {
+fn total(tables: &Tables) -> Growth {
+    let of_share = |share| {
+        let mut sum = Growth::default();
+        for table in tables.iter() {
+            table.scan(share, &mut |object| sum = sum + Growth::of(&object));
+        }
+        sum
+    };
+    if tables.objects() < THREADED_MIN {
         return of_share(Share::ALL);
     }
     let mut jobs = (0..SHARES).map(|number| move || of_share(Share { number, of: SHARES }));

@@ -25,9 +25,9 @@ use std::sync::Arc;
 use proposer::{LogPosition, Version};
 use watch_queue::{Position, PublishError, Queue};
 
-pub(crate) use self::admission::{Locked, Turn};
+pub(crate) use self::admission::{Locked, PlaceInLine};
+pub(crate) use self::applying::Incoming;
 use crate::commit::effects::{AfterStep, Effects};
-use crate::commit::integrity::Integrity;
 use crate::commit::loan::Loan;
 use crate::commit::options::StoreOptions;
 use crate::commit::packed::Packer;
@@ -38,10 +38,10 @@ use crate::commit::unread::{BuffersOf, Note, Unread, retain_unread};
 use crate::commit::writer_lock::WriterLock;
 use crate::saved::inspection::FirstBackup;
 use crate::saved::unchecked::Unchecked;
-use crate::schema::Schema;
+use crate::schema::def::SchemaDef;
 use crate::schema::event::Event;
 use crate::schema::tables::Tables;
-use crate::view::snapshot::{Root, Snapshot};
+use crate::view::snapshot::{AnySnapshot, Root};
 use crate::wait::position::Epochs;
 use crate::wait::predicate::{self, Running};
 use crate::wait::published::Published;
@@ -49,17 +49,16 @@ use crate::wait::sync::atomic::AtomicBool;
 use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock};
 use crate::wait::ticket::Relay;
 use crate::wait::wait_for::Versions;
-use crate::watch::Watch;
+use crate::watch::any_watch::AnyWatch;
 
 /// The state that all handles of a store share with the log.
-pub(crate) struct StoreState<S: Schema> {
+pub(crate) struct StoreState {
     pub(crate) options: StoreOptions,
-    /// `None` if the schema has no references.
-    pub(crate) integrity: Option<Integrity>,
+    pub(crate) schema: &'static SchemaDef,
     pub(crate) writer_lock: WriterLock,
     /// The committed state of the pipeline, for readers. Written only while the pipeline is locked.
-    committed: Published<Root<S>>,
-    pipeline: Mutex<Pipeline<S>>,
+    committed: Published<Root>,
+    pipeline: Mutex<Pipeline>,
     /// Notified when transactions leave the pipeline.
     room: Condvar,
     /// Held by the first of the writers that wait for room, so that each commit wakes only one.
@@ -70,11 +69,11 @@ pub(crate) struct StoreState<S: Schema> {
     pub(crate) standing: Standing,
     /// The epochs that the history covers. Watches read them without locking the pipeline.
     pub(crate) epochs: Arc<Epochs>,
-    pub(crate) watchers: Queue<Event<S>>,
+    pub(crate) watchers: Queue<Event>,
     /// Locked alone or under `committing`, and before the locks of the queue.
     unread: Mutex<Unread>,
     /// Locked before all others.
-    pub(crate) packer: Mutex<Packer<S>>,
+    pub(crate) packer: Mutex<Packer>,
     relay: Arc<Relay>,
     /// Changed only under `committing`.
     pub(crate) size: Arc<StateSize>,
@@ -87,17 +86,17 @@ pub(crate) struct StoreState<S: Schema> {
     is_catching_up: AtomicBool,
 }
 
-impl<S: Schema> StoreState<S> {
-    pub(crate) fn new(options: StoreOptions) -> Self {
+impl StoreState {
+    pub(crate) fn new(schema: &'static SchemaDef, options: StoreOptions) -> Self {
         let root = Arc::new(Root {
             position: LogPosition::default(),
-            tables: Tables::new(),
+            tables: Tables::new(schema.kinds()),
         });
         let pipeline = Pipeline::new(Arc::clone(&root), &options);
         let unchecked = Unchecked::default();
         unchecked.pass(Version::ZERO);
         Self {
-            integrity: Integrity::of::<S>(),
+            schema,
             writer_lock: WriterLock::new(options.wedge_timeout),
             epochs: Arc::clone(pipeline.history.epochs()),
             size: Arc::clone(&pipeline.size),
@@ -120,8 +119,8 @@ impl<S: Schema> StoreState<S> {
         }
     }
 
-    pub(crate) fn snapshot(&self) -> Snapshot<S> {
-        Snapshot::new(self.committed.load())
+    pub(crate) fn snapshot(&self) -> AnySnapshot {
+        AnySnapshot::new(self.committed.load())
     }
 
     /// Panics if a predicate of this store's watches is running on this thread.
@@ -129,12 +128,12 @@ impl<S: Schema> StoreState<S> {
         predicate::refuse(&*self.versions, what);
     }
 
-    pub(crate) fn pipeline(&self) -> MutexGuard<'_, Pipeline<S>> {
+    pub(crate) fn pipeline(&self) -> MutexGuard<'_, Pipeline> {
         lock(&self.pipeline)
     }
 
     /// Collects the effects of steps that must wait until all locks are released. Declare it before them.
-    fn after_step(&self) -> AfterStep<'_, S> {
+    fn after_step(&self) -> AfterStep<'_> {
         AfterStep::new(
             &self.committed,
             &self.versions,
@@ -148,8 +147,8 @@ impl<S: Schema> StoreState<S> {
     fn step<T>(
         &self,
         _serial: &MutexGuard<'_, ()>,
-        after: &mut AfterStep<'_, S>,
-        decide: impl FnOnce(&mut Pipeline<S>, &mut Effects<S>) -> T,
+        after: &mut AfterStep<'_>,
+        decide: impl FnOnce(&mut Pipeline, &mut Effects) -> T,
     ) -> T {
         let mut pipeline = self.pipeline();
         let decision = decide(&mut pipeline, &mut after.effects);
@@ -157,8 +156,7 @@ impl<S: Schema> StoreState<S> {
         decision
     }
 
-    /// The part of a step that does not depend on its decision, and so is compiled once.
-    fn carry_out(&self, mut pipeline: MutexGuard<'_, Pipeline<S>>, after: &mut AfterStep<'_, S>) {
+    fn carry_out(&self, mut pipeline: MutexGuard<'_, Pipeline>, after: &mut AfterStep<'_>) {
         pipeline.admit_task(&mut after.effects);
         if let Some(root) = after.effects.publish.take() {
             self.committed.store(root);
@@ -175,13 +173,13 @@ impl<S: Schema> StoreState<S> {
     }
 
     /// Runs a single step of the pipeline, with all its effects.
-    fn run(&self, decide: &dyn Fn(&mut Pipeline<S>, &mut Effects<S>)) {
+    fn run(&self, decide: &dyn Fn(&mut Pipeline, &mut Effects)) {
         let mut after = self.after_step();
         self.step(&lock(&self.committing), &mut after, decide);
     }
 
     /// Delivers the news of a step. Leaves waking the tasks of watchers to `after`.
-    fn tell_watchers(&self, after: &mut AfterStep<'_, S>, unread_bytes_max: Option<usize>) {
+    fn tell_watchers(&self, after: &mut AfterStep<'_>, unread_bytes_max: Option<usize>) {
         let _running = Running::of(&*self.versions);
         let mut note = None::<Note>;
         let first = after.deliveries.len();
@@ -219,8 +217,8 @@ impl<S: Schema> StoreState<S> {
     }
 
     /// Whether the limit for watchers applies to a watch.
-    pub(crate) fn limits(&self, watch: &Watch<S>) -> bool {
-        watch.is_limited_in_bytes() && self.pipeline().quota.is_some()
+    pub(crate) fn limits(&self, watch: &AnyWatch) -> bool {
+        watch.is_limited_in_bytes && self.pipeline().quota.is_some()
     }
 
     /// Lends a value that keeps the state of a version alive.
@@ -255,8 +253,7 @@ impl<S: Schema> StoreState<S> {
         if self.size.bytes().is_some() {
             return;
         }
-        self.size
-            .begin(&Snapshot::new(self.committed.load_shared()));
+        self.size.begin(&self.committed.load_shared().tables);
         let mut pipeline = self.pipeline();
         pipeline.measure_in_flight();
         pipeline.history.measure();
@@ -269,8 +266,8 @@ impl<S: Schema> StoreState<S> {
         self.pipeline().free_replaced(&mut after.effects);
         drop(after);
         let committed = self.committed.load_shared();
-        for kind in S::kinds() {
-            (kind.collect)(&committed.tables);
+        for table in committed.tables.iter() {
+            table.collect();
         }
     }
 

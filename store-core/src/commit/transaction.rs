@@ -3,108 +3,110 @@
 use std::sync::Arc;
 
 use proposer::{
-    AbortReason, Epoch, LogPosition, Outcome, Payload as _, Proposal, ProposalId, Proposer,
-    Replica as _, Version,
+    AbortReason, Accepted, Caller, Epoch, Limits, Outcome, Payload, Proposal, ProposalId, Proposer,
+    Rejected, Replica as _, Turn, Version,
 };
 
+use crate::commit::draft::{Draft, Setting};
 use crate::commit::pipeline::{Base, Role};
 use crate::commit::store_state::{Locked, StoreState};
 use crate::commit::timer::{Operation, Timer};
 use crate::commit::write::WriteTx;
 use crate::commit::writer_lock::WriterGuard;
-use crate::object::codec::kept;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
+use crate::schema::records::Records;
 use crate::wait::pending::Pending;
 use crate::wait::ticket::Ticket;
 
 /// An open transaction. The lock is the first field, so that replaced states are freed after its release.
-pub(crate) struct OpenTransaction<'a, S: Schema> {
+pub(crate) struct OpenTransaction<'a> {
     _writer_lock: WriterGuard<'a>,
     _timer: Option<Timer<'a>>,
-    shared: &'a StoreState<S>,
-    proposer: &'a dyn Proposer<Changes<S>>,
-    base: Base<S>,
+    shared: &'a StoreState,
+    proposer: &'a dyn Proposer,
+    base: Base,
     /// The epoch that the transaction begins, if any.
-    epoch: Option<Epoch>,
-    pub(crate) tx: WriteTx<'a, S>,
-    /// `None` if the log needs no bytes. Counting the bytes of a small object is much faster than keeping them.
-    kept: Option<kept::Scope>,
+    new_epoch: Option<Epoch>,
+    pub(crate) draft: Draft,
 }
 
-impl<'a, S: Schema> OpenTransaction<'a, S> {
+impl<'a> OpenTransaction<'a> {
     /// Begins a transaction on the tip.
-    #[inline(never)]
     pub(crate) fn begin(
-        shared: &'a StoreState<S>,
-        proposer: &'a dyn Proposer<Changes<S>>,
-        (writer_lock, mut pipeline): Locked<'a, S>,
+        shared: &'a StoreState,
+        proposer: &'a dyn Proposer,
+        log: &Limits,
+        (writer_lock, mut pipeline): Locked<'a>,
     ) -> Self {
         let (base, usage) = (pipeline.begin(), pipeline.usage());
         drop(pipeline);
-        let known_limits = [proposer.payload_bytes_max(), base.refused_above];
-        let tx = WriteTx::new(
-            base.root.tables.clone(),
-            base.root.position.version.next(),
-            base.root.position.epoch,
-            (shared.options.clock)(),
-            shared
-                .options
-                .limits(known_limits.into_iter().flatten().min()),
-            shared.integrity.as_ref(),
+        let known_limits = [log.payload_bytes_max, base.refused_above];
+        let bytes_max = known_limits.into_iter().flatten().min();
+        let setting = Setting {
+            version: base.root.position.version.next(),
+            epoch: base.root.position.epoch,
+            now: (shared.options.clock)(),
+            limits: shared.options.limits(bytes_max),
             usage,
-        );
+            links: shared.schema.links(),
+        };
+        let records = Records::new(log.encodes_payloads);
         Self {
             _writer_lock: writer_lock,
             _timer: shared.options.timer(Operation::Transaction),
             shared,
             proposer,
+            draft: Draft::new(base.root.tables.clone(), setting, records),
             base,
-            epoch: None,
-            tx,
-            kept: proposer.encodes_payloads().then(kept::Scope::open),
+            new_epoch: None,
         }
     }
 
     /// Lets the transaction begin an epoch that is newer than the current one and than `other`.
     pub(crate) fn begin_epoch(&mut self, other: Epoch) {
         let newest = other.max(self.base.root.position.epoch);
-        self.epoch = Some(self.shared.options.epoch_after(newest));
+        self.new_epoch = Some(self.shared.options.epoch_after(newest));
     }
 
     /// Gives the transaction a version that a lost history has not used, although it went on after `known`. Returns false if there is none.
     pub(crate) fn leap(&mut self, known: Version) -> bool {
-        let version = self
-            .shared
-            .options
-            .leap(self.base.root.position.version, known);
-        version
-            .map(|version| self.tx.set_version(version))
-            .is_some()
+        debug_assert!(
+            self.draft.changes.is_empty(),
+            "no object has the old version"
+        );
+        let current = self.base.root.position.version;
+        let Some(version) = self.shared.options.leap(current, known) else {
+            return false;
+        };
+        self.draft.setting.version = version;
+        true
     }
 
     /// Runs a closure, and finishes the transaction with its result.
-    pub(crate) fn run<T, E>(
+    pub(crate) fn run<S: Schema, T, E>(
         mut self,
+        caller: Caller,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Pending<T, E> {
-        let result = transaction(&mut self.tx);
-        self.finish(result)
+        let result = transaction(&mut WriteTx::of(&mut self.draft));
+        let pending = match result {
+            Ok(_) => self.finish(caller),
+            Err(_) => self.discard(),
+        };
+        pending.returning(result)
     }
 
-    /// Submits the changes to the log, if there are any and the result is no error.
-    pub(crate) fn finish<T, E>(self, result: Result<T, E>) -> Pending<T, E> {
-        if result.is_err() || self.tx.changes().is_empty() {
-            self.confirm().returning(result)
-        } else {
-            self.propose().returning(result)
+    /// Submits the changes to the log, if there are any.
+    pub(crate) fn finish(self, caller: Caller) -> Pending<(), ()> {
+        if self.draft.changes.is_empty() {
+            return self.discard();
         }
+        self.propose(caller)
     }
 
-    /// Ends a transaction without changes. It succeeds once the state that it read is known to be committed and current.
-    #[inline(never)]
-    fn confirm(self) -> Pending<(), ()> {
-        let quorum = match (self.proposer.quorum(), self.base.role.term()) {
+    /// Ends the transaction without its changes. It succeeds once the state that it read is known to be committed and current.
+    pub(crate) fn discard(self) -> Pending<(), ()> {
+        let quorum = match (self.proposer.cluster(), self.base.role.term()) {
             (Some(quorum), Ok(term)) => Some((quorum, term)),
             (None, Ok(_)) => None,
             // No other replica can take over, so the leader's last state stays the newest.
@@ -133,76 +135,107 @@ impl<'a, S: Schema> OpenTransaction<'a, S> {
         }
     }
 
-    /// Submits the transaction to the log. Keeps the writer lock to the end, so that proposals are submitted in version order.
-    #[inline(never)]
-    pub(crate) fn propose(self) -> Pending<(), ()> {
-        let (shared, version, usage) = (self.shared, self.tx.version(), self.tx.usage);
-        let (tables, mut changes) = self.tx.into_parts();
-        // Here, because this thread has kept the bytes of the objects.
-        if self.kept.is_some() {
-            changes.encode_now();
-        }
-        let growth = shared.size.measure(&mut changes);
-        let over_quota = usage.and_then(|usage| usage.refusal(&changes, growth?));
-        let ticket = Arc::new(Ticket::default());
-        let mut pipeline = shared.pipeline();
-        let id = match pipeline.next_id(&self.base.root) {
-            // The closure may have checked the term, so it must run again after an election.
-            Ok(id) if self.base.role != Role::Leader(id.term) => {
-                return Pending::aborted(AbortReason::Superseded);
+    /// Submits the transaction to the log, even if it has no changes.
+    pub(crate) fn propose(self, caller: Caller) -> Pending<(), ()> {
+        match self.submit(caller) {
+            Err(reason) => Pending::aborted(reason),
+            Ok((pending, turn)) => {
+                // The writer lock is free now, so the next transactions run while this thread waits for the disk.
+                if let Some(turn) = turn {
+                    turn.run();
+                }
+                pending
             }
-            Ok(id) => ProposalId { version, ..id },
-            Err(reason) => return Pending::aborted(reason),
-        };
+        }
+    }
+
+    /// Keeps the writer lock to the end, so that proposals reach the log in version order.
+    fn submit(self, caller: Caller) -> Result<(Pending<(), ()>, Option<Turn>), AbortReason> {
+        let (shared, Setting { version, usage, .. }) = (self.shared, self.draft.setting);
+        let (tables, mut payload) = self.draft.into_parts();
+        // Measuring visits the old objects, so it comes before the pipeline is locked.
+        let (changes, added) = (&mut payload.content.changes, payload.content.added);
+        let growth = shared.size.measure(changes, added);
+        let over_quota = usage.and_then(|usage| usage.refusal(changes, growth?));
+        let ticket = Arc::new(Ticket::default());
+
+        let mut pipeline = shared.pipeline();
+        let id = pipeline.next_id(&self.base.root)?;
+        if self.base.role != Role::Leader(id.term) {
+            // The closure may have checked the term, so it must run again after an election.
+            return Err(AbortReason::Superseded);
+        }
         let max = shared.options.transaction_changes_max;
-        if changes.len() > max && self.epoch.is_none() {
-            return Pending::aborted(AbortReason::TooManyChanges {
-                changes: changes.len(),
-                max,
-            });
+        if changes.len() > max && self.new_epoch.is_none() {
+            let changes = changes.len();
+            return Err(AbortReason::TooManyChanges { changes, max });
         }
         if let Some(reason) = over_quota {
-            return Pending::aborted(reason);
+            return Err(reason);
         }
-        let mut proposal = pipeline.sequence(id, self.epoch, tables, changes, growth, &ticket);
+        // The point of no return: later transactions build on this one, and only an outcome of the log ends it.
+        let id = ProposalId { version, ..id };
+        let position =
+            pipeline.sequence(id, self.new_epoch, tables, changes.clone(), growth, &ticket);
         drop(pipeline);
-        let position = LogPosition::of(&proposal);
+
         let drop_on_panic = DropOnPanic { shared, id };
-        // The objects that a restore deletes need not take memory, or count towards its limit. No watch resumes across it.
-        if self.epoch.is_some()
-            && proposal.payload.are_large()
-            && let Some(payload) = proposal.payload.shortened()
-        {
-            proposal.payload = payload;
-        }
-        let mut taken = self.proposer.propose(proposal);
-        if let Err(refused) = &taken
-            && matches!(refused.reason, AbortReason::TooLarge { .. })
-            && let Some(epoch) = self.epoch
-            && let Some(payload) = refused.proposal.payload.shortened()
-        {
-            taken = self.proposer.propose(Proposal { id, epoch, payload });
-        }
+        let is_large = changes.are_large();
+        let proposal = Proposal {
+            id,
+            epoch: position.epoch,
+            payload: Arc::new(payload) as Arc<dyn Payload>,
+        };
+        let answer = match self.new_epoch {
+            None => self.proposer.propose(proposal, caller),
+            Some(_) => propose_new_epoch(self.proposer, proposal, is_large, caller),
+        };
         std::mem::forget(drop_on_panic);
-        if let Err(refused) = taken {
-            shared.settle(Outcome::Aborted {
-                from: id,
-                reason: refused.reason,
-            });
-        } else if self.proposer.joins_previous(id) {
+
+        let accepted = answer.unwrap_or_else(|Rejected { reason, .. }| {
+            shared.settle(Outcome::Aborted { from: id, reason });
+            Accepted::default()
+        });
+        if accepted.joins_previous {
             shared.pipeline().join_previous(id);
         }
-        Pending::in_flight(position.into(), ticket)
+        Ok((Pending::in_flight(position.into(), ticket), accepted.turn))
     }
 }
 
+/// Proposes a transaction that begins an epoch. No watch resumes across it, so tombstones may stand for the objects that it deletes. Those
+/// then take no memory, and do not count towards the log's limit.
+fn propose_new_epoch(
+    proposer: &dyn Proposer,
+    mut proposal: Proposal,
+    is_large: bool,
+    caller: Caller,
+) -> Result<Accepted, Rejected> {
+    if is_large && let Some(payload) = proposal.payload.shortened() {
+        proposal.payload = payload;
+    }
+    proposer.propose(proposal, caller).or_else(|rejected| {
+        if !matches!(rejected.reason, AbortReason::TooLarge { .. }) {
+            return Err(rejected);
+        }
+        let Some(payload) = rejected.proposal.payload.shortened() else {
+            return Err(rejected);
+        };
+        let shorter = Proposal {
+            payload,
+            ..rejected.proposal
+        };
+        proposer.propose(shorter, caller)
+    })
+}
+
 /// Drops a proposal from the pipeline if the proposer panics in `propose`. The outcome is then unknown.
-struct DropOnPanic<'a, S: Schema> {
-    shared: &'a StoreState<S>,
+struct DropOnPanic<'a> {
+    shared: &'a StoreState,
     id: ProposalId,
 }
 
-impl<S: Schema> Drop for DropOnPanic<'_, S> {
+impl Drop for DropOnPanic<'_> {
     fn drop(&mut self) {
         self.shared.settle(Outcome::Unknown {
             from: self.id,

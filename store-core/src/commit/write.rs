@@ -1,27 +1,22 @@
-//! The operations with which the closure of a transaction changes tables.
+//! The operations with which the closure of a transaction changes tables. They add the types, and leave the work to a [`Draft`].
 
 use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::SystemTime;
 
 use proposer::{AbortReason, Epoch, Version};
 
-use crate::commit::integrity::{AnyEvent, Integrity};
-use crate::commit::options::Limits;
-use crate::commit::quota::Usage;
-use crate::commit::retired::SmallList;
-use crate::object::error::{CreateError, DeleteError, RuleError, UpdateError, WriteError};
+use crate::commit::draft::{Draft, expiring};
+use crate::object::error::{CreateError, DeleteError, UpdateError, WriteError};
 use crate::object::key_text;
-use crate::object::meta::Meta;
-use crate::object::reference::ReferenceError;
-use crate::schema::changes::Changes;
+use crate::schema::Schema;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
-use crate::schema::kind::{Checked, Kind};
+use crate::schema::kind::Kind;
 use crate::schema::row::Row;
-use crate::schema::tables::{StateView, Tables};
-use crate::schema::{Schema, read_back};
+use crate::schema::tables::StateView;
 use crate::view::read::{Read, sealed};
 
 /// An open transaction: a private state on top of the newest one.
@@ -29,7 +24,7 @@ use crate::view::read::{Read, sealed};
 /// It reads its own writes. The result of [`Read::find`] cannot change while it is used, because the borrow checker
 /// prevents writes. A failed operation changes nothing.
 ///
-/// It stores each object as other replicas will decode it, and refuses objects that they could not decode: see [`Object`](crate::Object).
+/// It stores each object as other replicas will decode it, and refuses objects that they could not decode: see [`Encoding`](crate::Encoding).
 ///
 /// ```
 /// # use store_core::{Meta, Object, Read, Store, WriteError, schema};
@@ -47,74 +42,29 @@ use crate::view::read::{Read, sealed};
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 pub struct WriteTx<'a, S: Schema> {
-    pub(super) tables: Tables<S>,
-    version: Version,
-    epoch: Epoch,
-    now: SystemTime,
-    pub(super) limits: Limits,
-    /// `None` if the store has no quota.
-    pub(super) usage: Option<Usage>,
-    /// `None` if the store has no references.
-    pub(super) integrity: Option<&'a Integrity>,
-    pub(super) changes: SmallList<Event<S>>,
-    /// If the transaction is lent: the deletions in tables of the extension, each with the number of `changes` before it.
-    pub(super) cascaded: Vec<(usize, AnyEvent)>,
-    pub(super) bytes: usize,
-    /// Cache of the last slot read; updates usually follow a read of the same object.
-    last_read: AtomicU32,
-    /// The objects before which a portion of deletions has ended.
-    pub(super) portion_ends: Vec<Row>,
-    /// The most changes and the most bytes that one cascade has added.
-    pub(super) largest_cascade: Size,
-    /// Whether a deletion has failed because it fits into no transaction. A step does not undo this.
-    pub(crate) has_met_too_large: bool,
-}
-
-/// The number of changes of a transaction, and their size in the log.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Size {
-    pub(super) changes: usize,
-    pub(super) bytes: usize,
+    /// It may belong to an extension of `S`.
+    pub(crate) draft: &'a mut Draft,
+    schema: PhantomData<fn() -> S>,
 }
 
 impl<'a, S: Schema> WriteTx<'a, S> {
-    pub(crate) fn new(
-        tables: Tables<S>,
-        version: Version,
-        epoch: Epoch,
-        now: SystemTime,
-        limits: Limits,
-        integrity: Option<&'a Integrity>,
-        usage: Option<Usage>,
-    ) -> Self {
+    pub(crate) const fn of(draft: &'a mut Draft) -> Self {
         Self {
-            tables,
-            version,
-            epoch,
-            now,
-            limits,
-            usage,
-            integrity,
-            changes: SmallList::new(),
-            cascaded: Vec::new(),
-            bytes: 0,
-            last_read: AtomicU32::new(0),
-            portion_ends: Vec::new(),
-            largest_cascade: Size::default(),
-            has_met_too_large: false,
+            draft,
+            schema: PhantomData,
         }
     }
 
     /// Returns the epoch of the state that this transaction reads. If a snapshot has another one, a restore lies in between.
     #[must_use]
     pub const fn epoch(&self) -> Epoch {
-        self.epoch
+        self.draft.setting.epoch
     }
 
     /// Returns the version that this transaction will get.
     #[must_use]
     pub const fn version(&self) -> Version {
-        self.version
+        self.draft.setting.version
     }
 
     /// Returns the time at which this transaction began, by the store's [clock](crate::StoreOptions::clock).
@@ -123,36 +73,36 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     /// have an earlier time, if the clock is set back or another member leads.
     #[must_use]
     pub const fn now(&self) -> SystemTime {
-        self.now
+        self.draft.setting.now
     }
 
     /// Returns the changes made so far, in order.
     #[must_use]
-    pub fn changes(&self) -> &[Event<S>] {
-        &self.changes
+    pub fn changes(&self) -> &[Event] {
+        &self.draft.changes
     }
 
     /// Returns the size of the changes in the log, in bytes.
     #[must_use]
     pub const fn bytes(&self) -> usize {
-        self.bytes
+        self.draft.bytes
     }
 
     /// Returns the [size](Self::bytes) above which the log refuses this transaction. `None` if no limit is known.
     ///
-    /// The store has the limit from [`Proposer::payload_bytes_max`](proposer::Proposer::payload_bytes_max), or else from the first
+    /// The store has the limit from the log's [`Limits`](proposer::Limits), or else from the first
     /// transaction that the log has refused as too large.
     #[must_use]
     pub fn bytes_max(&self) -> Option<usize> {
-        Some(self.limits.bytes).filter(|bytes| *bytes < usize::MAX)
+        Some(self.draft.setting.limits.bytes).filter(|bytes| *bytes < usize::MAX)
     }
 
     /// For `controlapi`: checks that the quota had room for this many bytes when the transaction began.
     #[doc(hidden)]
     pub fn check_quota(&self, bytes: usize) -> Result<(), AbortReason> {
-        self.usage
-            .and_then(|usage| usage.excess(bytes as u64))
-            .map_or(Ok(()), Err)
+        let usage = self.draft.setting.usage;
+        let excess = usage.and_then(|usage| usage.excess(bytes as u64));
+        excess.map_or(Ok(()), Err)
     }
 
     /// Adds an object. Returns it as stored, with its version and timestamps.
@@ -160,7 +110,7 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     /// # Errors
     /// The first that applies, in the order of [`CreateError`]'s variants.
     pub fn create<O: Kind<S>>(&mut self, object: O) -> Result<Arc<O>, CreateError> {
-        self.create_at(object, self.now)
+        self.create_at(object, self.now())
     }
 
     /// Like [`WriteTx::create`], but with this creation time, for example to move an object from another table.
@@ -173,24 +123,9 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         mut object: O,
         created: SystemTime,
     ) -> Result<Arc<O>, CreateError> {
-        object.set_meta(Meta {
-            version: self.version,
-            created: Some(created),
-            updated: Some(self.now),
-        });
-        let mut change = Event::Created(O::wrap(Arc::new(object)));
-        let (object, bytes) = read_back(&mut change)?;
-        self.check::<O>(&Checked::Create(change.object()))?;
-        self.check_targets(&*object, None)?;
-        self.tables
-            .get_mut::<O>()
-            .insert(&object)
-            .map_err(|refusal| refusal.on_create(&object))?;
-        if !self.tables.plans.is_empty() {
-            self.revise_plans(&*object, &change);
-        }
-        self.record(change, bytes);
-        Ok(object)
+        object.set_meta(self.draft.meta(Some(created)));
+        let new = DynObject::new::<S, O>(Arc::new(object));
+        Ok(Arc::clone(self.draft.create(new)?.typed()))
     }
 
     /// Replaces the object with the same primary key. Returns the new one as stored.
@@ -229,36 +164,18 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         created: Option<SystemTime>,
     ) -> Result<Arc<O>, UpdateError> {
         let given = object.meta();
-        let table = self.tables.get::<O>();
-        let old = slot.map(|slot| table.row(slot));
-        let stored = old.map_or(given, |old| old.meta());
-        if old.is_some() && stored.is_expiring() {
+        let stored = match slot {
+            Some(slot) => self.tables().table::<O>().row(slot).meta(),
+            None => given,
+        };
+        if slot.is_some() && stored.is_expiring() {
             return Err(expiring(O::TABLE, key_text(object.key())));
         }
-        let created = created.or(stored.created);
-        object.set_meta(Meta {
-            version: self.version,
-            created,
-            updated: Some(self.now),
-        });
-        let mut change = Event::Updated {
-            old: old.cloned().map(O::wrap),
-            new: O::wrap(Arc::new(object)),
-        };
-        let (object, bytes) = read_back(&mut change)?;
-        self.check::<O>(&Checked::Update(change.object()))?;
-        if let Some(old) = old {
-            self.check_targets(&*object, Some(&**old))?;
-        }
-        self.tables
-            .get_mut::<O>()
-            .replace_in(slot, &object, Some(given.version))
-            .map_err(|refusal| refusal.on_update(&object))?;
-        if !self.tables.plans.is_empty() {
-            self.revise_plans(&*object, &change);
-        }
-        self.record(change, bytes);
-        Ok(object)
+        object.set_meta(self.draft.meta(created.or(stored.created)));
+        let new = DynObject::new::<S, O>(Arc::new(object));
+        Ok(Arc::clone(
+            self.draft.update(slot, new, given.version)?.typed(),
+        ))
     }
 
     /// Adds an object, or replaces the one with the same primary key, whatever its version. Returns the new one as stored.
@@ -322,8 +239,8 @@ impl<'a, S: Schema> WriteTx<'a, S> {
             return Err(UpdateError::NotFound { table, key }.into());
         }
         // Begin the update's own version of the table now, while the processor loads the fields. `get` has noted the slot.
-        let slot = *self.last_read.get_mut();
-        let stored = self.tables.get_mut::<O>().row(slot);
+        let slot = *self.draft.last_read.get_mut();
+        let stored = self.draft.tables.get_mut::<O>(O::ORDINAL).row(slot);
         let (meta, mut object) = (stored.meta(), O::clone(stored));
         let value = change(&mut object)?;
         assert!(
@@ -370,37 +287,11 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     /// # Errors
     /// The first that applies, in the order of [`DeleteError`]'s variants.
     pub fn delete<O: Kind<S>>(&mut self, key: &O::Key) -> Result<Arc<O>, DeleteError> {
-        let slot = self.slot_of::<O>(key);
-        let slot = slot.ok_or_else(|| DeleteError::not_found::<O>(key))?;
-        let object = Arc::clone(self.tables.get::<O>().row(slot));
-        self.delete_if::<O>(slot, &|_| true)?;
+        let row = self.row_of::<O>(key);
+        let row = row.ok_or_else(|| DeleteError::not_found::<O>(key))?;
+        let object = Arc::clone(self.tables().table::<O>().row(row.slot));
+        self.draft.delete_if(row, &|_| true)?;
         Ok(object)
-    }
-
-    /// Deletes the object in a slot with its cascade, if the size of the transaction then `fits`. Returns whether it does.
-    #[inline(never)]
-    pub(super) fn delete_if<O: Kind<S>>(
-        &mut self,
-        slot: u32,
-        fits: &dyn Fn(Size) -> bool,
-    ) -> Result<bool, RuleError> {
-        let ordinal = O::ORDINAL;
-        if let Some(integrity) = self.integrity
-            && let Some(fits) = self.delete_whole_cascade(integrity, Row { ordinal, slot }, fits)?
-        {
-            return Ok(fits);
-        }
-        let object = self.tables.get::<O>().row(slot);
-        let change = Event::Deleted(O::wrap(Arc::clone(object)));
-        self.check::<O>(&Checked::Delete(change.object()))?;
-        let (bytes, mut size) = (read_back::checked_len(&change)?, self.size());
-        (size.changes, size.bytes) = (size.changes + 1, size.bytes.saturating_add(bytes));
-        if !fits(size) {
-            return Ok(false);
-        }
-        self.tables.get_mut::<O>().remove_from(slot);
-        self.record(change, bytes);
-        Ok(true)
     }
 
     /// Runs a step atomically: if it fails, its changes are undone. Steps can be nested.
@@ -413,166 +304,40 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     ///
     /// # Complexity
     /// Constant, however many changes the transaction already has.
-    pub fn step<T, E>(&mut self, step: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
-        let (tables, changes, bytes) = (self.tables.clone(), self.changes.len(), self.bytes);
-        let (cascaded, portion_ends) = (self.cascaded.len(), self.portion_ends.len());
-        let largest_cascade = self.largest_cascade;
-        let result = catch_unwind(AssertUnwindSafe(|| step(self)));
-        if !matches!(result, Ok(Ok(_))) {
-            self.tables = tables;
-            self.changes.truncate(changes);
-            self.cascaded.truncate(cascaded);
-            self.bytes = bytes;
-            self.portion_ends.truncate(portion_ends);
-            self.largest_cascade = largest_cascade;
-        }
-        result.unwrap_or_else(|panic| resume_unwind(panic))
-    }
-
-    /// Lends the tables to a transaction of a base, and takes over its changes, also if `write` panics.
-    pub(super) fn lend<B: Schema, T>(
+    pub fn step<T, E>(
         &mut self,
-        wrap: fn(B::Any) -> S::Any,
-        write: impl FnOnce(&mut WriteTx<'_, B>) -> T,
-    ) -> T {
-        let (mut limits, made) = (self.limits, self.size().changes);
-        limits.changes = limits.changes.saturating_sub(made);
-        limits.portion_changes = limits.portion_changes.saturating_sub(made);
-        let (version, epoch, now) = (self.version, self.epoch, self.now);
-        let mut base = WriteTx::new(
-            Tables::none(),
-            version,
-            epoch,
-            now,
-            limits,
-            self.integrity,
-            self.usage,
-        );
-        self.tables.swap(&mut base.tables);
-        (base.bytes, base.portion_ends) = (self.bytes, std::mem::take(&mut self.portion_ends));
-        base.largest_cascade = self.largest_cascade;
-        let result = catch_unwind(AssertUnwindSafe(|| write(&mut base)));
-        self.tables.swap(&mut base.tables);
-        (self.bytes, self.portion_ends) = (base.bytes, base.portion_ends);
-        self.largest_cascade = base.largest_cascade;
-        self.has_met_too_large |= base.has_met_too_large;
-        let mut changes = base.changes.into_iter().map(|change| change.wrapped(wrap));
-        let mut taken = 0;
-        for (before, change) in base.cascaded {
-            self.changes.extend(changes.by_ref().take(before - taken));
-            taken = before;
-            match change.downcast() {
-                Ok(change) => self.changes.push(*change),
-                // This transaction is lent, too.
-                Err(change) => self.cascaded.push((self.changes.len(), change)),
-            }
-        }
-        self.changes.extend(changes);
-        result.unwrap_or_else(|panic| resume_unwind(panic))
+        step: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Result<T, E> {
+        self.draft.step(|draft| step(&mut WriteTx::of(draft)))
     }
 
-    /// Replaces the state with a backup, including the versions and timestamps of its objects. Checks no rules.
-    ///
-    /// # Errors
-    /// If an index that was added to the store at run time cannot be added to the restored state, or an object cannot be deleted.
-    pub(crate) fn replace_all(&mut self, saved: &Tables<S>) -> Result<(), String> {
-        let before = self.tables.clone();
-        let mut saved = saved.clone();
-        for kind in S::kinds() {
-            (kind.adopt_indexes)(&mut saved, &before)?;
-        }
-        self.tables = saved.clone();
-        for change in before.difference_to(&saved) {
-            let bytes = read_back::checked_len(&change).map_err(|error| error.to_string())?;
-            self.record(change, bytes);
-        }
-        Ok(())
+    /// Returns the object with this primary key.
+    pub(crate) fn row_of<O: Kind<S>>(&self, key: &O::Key) -> Option<Row> {
+        let (ordinal, slot) = (O::ORDINAL, self.slot_of::<O>(key)?);
+        Some(Row { ordinal, slot })
     }
 
-    pub(crate) const fn limits(&self) -> Limits {
-        self.limits
-    }
-
-    pub(super) fn size(&self) -> Size {
-        Size {
-            changes: self.changes.len() + self.cascaded.len(),
-            bytes: self.bytes,
-        }
-    }
-
-    /// Changes the version. Call it before the first change.
-    pub(crate) const fn set_version(&mut self, version: Version) {
-        self.version = version;
-    }
-
-    /// Discards all changes. The transaction then counts as read-only.
-    pub(crate) fn discard(&mut self) {
-        self.changes.clear();
-        self.bytes = 0;
-    }
-
-    pub(crate) fn into_parts(self) -> (Tables<S>, Changes<S>) {
-        let changes = match self.changes.into_inner() {
-            Ok(one) => Changes::with_len(one, self.bytes),
-            Err(many) => Changes::with_len(many.into_vec(), self.bytes),
-        };
-        (self.tables, changes)
-    }
-
-    /// Returns the slot of the object with this primary key.
-    pub(super) fn slot_of<O: Kind<S>>(&self, key: &O::Key) -> Option<u32> {
-        let table = self.tables.get::<O>();
-        let last = self.last_read.load(Ordering::Relaxed);
+    fn slot_of<O: Kind<S>>(&self, key: &O::Key) -> Option<u32> {
+        let table = self.tables().table::<O>();
+        let last = self.draft.last_read.load(Ordering::Relaxed);
         if table.is_in(last, key) {
             return Some(last);
         }
         table.slot_of(key)
     }
-
-    pub(super) fn check<O: Kind<S>>(&self, change: &Checked<'_, S::Any>) -> Result<(), RuleError> {
-        (S::kinds()[O::ORDINAL].check_rules)(change, &self.tables)
-    }
-
-    fn check_targets<O: Kind<S>>(&self, object: &O, old: Option<&O>) -> Result<(), RuleError> {
-        let Some(integrity) = self.integrity else {
-            return Ok(());
-        };
-        let checked = integrity.links.check_targets(&self.tables, object, old);
-        checked.map_err(RuleError::new)
-    }
-
-    pub(super) fn record(&mut self, change: Event<S>, bytes: usize) {
-        self.tables.track_original(&change, None);
-        self.bytes += bytes;
-        self.changes.push(change);
-    }
-}
-
-#[cold]
-fn expiring(table: &'static str, key: String) -> UpdateError {
-    RuleError::new(ReferenceError::Expiring { table, key }).into()
-}
-
-/// Checks a change. Returns the object to store, which the change then has too, and the size of the change in the log.
-pub(super) fn read_back<S: Schema, O: Kind<S>>(
-    change: &mut Event<S>,
-) -> Result<(Arc<O>, usize), RuleError> {
-    let bytes = read_back::written(change)?;
-    let object = O::unwrap(change.object()).expect("an object is read back as one of its kind");
-    Ok((Arc::clone(object), bytes))
 }
 
 impl<S: Schema> Read for WriteTx<'_, S> {
     type Schema = S;
 
     fn tables(&self) -> StateView<'_, S> {
-        StateView(&self.tables)
+        StateView::of(&self.draft.tables)
     }
 
     fn get<O: Kind<S>>(&self, key: &O::Key) -> Option<&Arc<O>> {
-        let table = self.tables.get::<O>();
+        let table = self.tables().table::<O>();
         let slot = table.slot_of(key)?;
-        self.last_read.store(slot, Ordering::Relaxed);
+        self.draft.last_read.store(slot, Ordering::Relaxed);
         Some(table.row_to_replace(slot))
     }
 }
@@ -582,8 +347,8 @@ impl<S: Schema> sealed::Sealed for WriteTx<'_, S> {}
 impl<S: Schema> fmt::Debug for WriteTx<'_, S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("WriteTx")
-            .field("version", &self.version.get())
-            .field("changes", &self.changes.len())
+            .field("version", &self.version().get())
+            .field("changes", &self.changes().len())
             .finish_non_exhaustive()
     }
 }

@@ -6,7 +6,6 @@ mod excerpt;
 mod inspected;
 mod rules;
 
-use std::any::Any;
 use std::io;
 use std::sync::Arc;
 
@@ -24,18 +23,19 @@ use crate::object::query::Query;
 use crate::object::{self, Object, fnv, with_buffer};
 pub use crate::saved::inspection::{DroppedFields, FindDropped, Inspection, Recode};
 use crate::saved::unchecked::Unchecked;
-use crate::schema::changes::Changes;
-use crate::schema::tables::{AnyTable as _, Tables};
-use crate::schema::{self, Schema, kind_of, links, ordinal_of};
+use crate::schema::Schema;
+use crate::schema::dyn_object::DynObject;
+use crate::schema::kind_def::{KindDef, Uniqueness};
+use crate::schema::tables::Tables;
 use crate::view::read::Read as _;
-use crate::view::snapshot::{Root, Snapshot};
+use crate::view::snapshot::{AnySnapshot, Root, Snapshot};
 
 /// Checks a schema. Call it before the other functions.
 ///
 /// # Errors
 /// If a store would not open.
 pub fn check_schema<S: Schema>() -> Result<(), String> {
-    schema::check::<S>()
+    S::def().check()
 }
 
 /// Returns bytes that identify the indexes and the keys of a query, but not its filters. For `store-inspect`.
@@ -47,11 +47,9 @@ pub fn describe_query<O>(query: &Query<O>) -> Vec<u8> {
 }
 
 /// Lets `read` fill an empty replica. Returns its result and the state.
-pub fn load<S: Schema, T>(
-    read: impl FnOnce(Arc<dyn Replica<Changes<S>>>) -> T,
-) -> (T, Snapshot<S>) {
-    let state = Arc::new(StoreState::<S>::new(StoreOptions::default()));
-    (read(state.clone()), state.snapshot())
+pub fn load<S: Schema, T>(read: impl FnOnce(Arc<dyn Replica>) -> T) -> (T, Snapshot<S>) {
+    let state = Arc::new(StoreState::new(S::def(), StoreOptions::default()));
+    (read(state.clone()), Snapshot::of(state.snapshot()))
 }
 
 /// Builds a state from the objects of each kind.
@@ -60,10 +58,16 @@ pub fn load<S: Schema, T>(
 /// If two objects have the same primary key, or a key is too long.
 pub fn build<S: Schema>(
     position: LogPosition,
-    kinds: &[Vec<S::Any>],
+    kinds: &[Vec<DynObject>],
 ) -> Result<Snapshot<S>, String> {
-    let tables = Tables::filled_despite_conflicts(kinds, position.version)?;
-    Ok(Snapshot::new(Arc::new(Root { position, tables })))
+    let tables = Tables::filled(
+        S::def().kinds(),
+        kinds,
+        position.version,
+        Uniqueness::Relaxed,
+    )?;
+    let root = Arc::new(Root { position, tables });
+    Ok(Snapshot::of(AnySnapshot::new(root)))
 }
 
 /// Writes a checkpoint.
@@ -71,13 +75,13 @@ pub fn build<S: Schema>(
 /// # Errors
 /// If `out` fails, or an object could not be read back.
 pub fn save<S: Schema>(state: &Snapshot<S>, out: &mut dyn io::Write) -> io::Result<LogPosition> {
-    crate::saved::save(state, &Unchecked::default(), out, &mut |_| {})
+    crate::saved::save(&state.any.root, &Unchecked::default(), out, &mut |_| {})
 }
 
 /// Returns the key of a store's log.
 #[must_use]
 pub fn log_key<S: Schema>(store: &crate::Store<S>) -> Option<proposer::Key> {
-    proposer::Proposer::key(store.proposer())
+    store.core.proposer.key()
 }
 
 /// Verifies the checksums of a checkpoint.
@@ -111,7 +115,7 @@ pub fn is_permutation(one: &[u8], other: &[u8]) -> bool {
 /// Returns the position of a state.
 #[must_use]
 pub fn position<S: Schema>(state: &Snapshot<S>) -> LogPosition {
-    state.log_position()
+    state.any.root.position
 }
 
 /// Returns the first position of a new history. The history of `from` has not used its version, even if it went on.
@@ -129,14 +133,12 @@ pub fn fork(from: LogPosition) -> Option<LogPosition> {
 ///
 /// # Errors
 /// If a store would refuse its encoding.
-pub fn stored<S: Schema, O: Object>(object: &O) -> Result<S::Any, DecodeError> {
-    let (kind, measured) = (&S::kinds()[ordinal::<S, O>()], object.measure_encoding()?);
+pub fn stored<S: Schema, O: Object>(object: &O) -> Result<DynObject, DecodeError> {
     with_buffer(|bytes| {
-        object.encode(bytes);
-        if !measured.accepts_copies {
+        if !object.encode_checked(bytes)?.accepts_copies {
             object.check_decoded(decode(bytes).ok().as_ref())?;
         }
-        (kind.decode)(O::FORMAT, bytes)
+        kind::<S, O>().decode(O::FORMAT, bytes)
     })
 }
 
@@ -149,8 +151,9 @@ pub fn decode<O: Object>(bytes: &[u8]) -> Result<O, DecodeError> {
 }
 
 /// Returns the encoded primary key of an object.
-pub fn key<S: Schema>(object: &S::Any) -> Vec<u8> {
-    (kind_of::<S>(object).key)(object)
+#[must_use]
+pub fn key(object: &DynObject) -> Vec<u8> {
+    object.key()
 }
 
 /// Returns the table and the key of an object, as errors show them.
@@ -204,14 +207,13 @@ pub fn fingerprint<O: Object>(object: &O) -> u64 {
 /// If the schema does not have it.
 #[must_use]
 pub fn table<S: Schema, O: Object>(state: &Snapshot<S>) -> &Table<O> {
-    let table: &dyn Any = state.tables().0.any(ordinal::<S, O>());
-    table.downcast_ref().expect(LISTED)
+    state.tables().0.get(kind::<S, O>().ordinal)
 }
 
 /// Reports each duplicate in a unique index of a table, and each dangling reference, with the encoded key of its object.
 pub fn flaws<S: Schema, O: Object>(state: &Snapshot<S>, report: &mut dyn FnMut(&[u8], String)) {
     let table = table::<S, O>(state);
-    let mut report = |object: &O, what| report(KeyBuf::of(object.key()).as_slice(), what);
+    let (tables, ordinal) = (state.tables().0, kind::<S, O>().ordinal);
     for index in table
         .def()
         .indexes()
@@ -220,33 +222,31 @@ pub fn flaws<S: Schema, O: Object>(state: &Snapshot<S>, report: &mut dyn FnMut(&
     {
         table.for_each_row(&mut |slot, object| {
             index.keys(object, &mut |key| {
-                table.visit_slots(index.name, key.into(), &mut |first| {
-                    if first != slot {
-                        let [own, first] = [object, table.row(first)].map(|it| name(&**it));
-                        report(
-                            object,
-                            format!(
-                                "{own} has the same `{}` as {first}; change or delete one",
-                                index.name
-                            ),
-                        );
-                    }
-                    false
-                });
+                tables
+                    .any(ordinal)
+                    .visit_slots(index.name, key.into(), &mut |first| {
+                        if first != slot {
+                            let [own, first] = [object, table.row(first)].map(|it| name(&**it));
+                            report(
+                                KeyBuf::of(object.key()).as_slice(),
+                                format!(
+                                    "{own} has the same `{}` as {first}; change or delete one",
+                                    index.name
+                                ),
+                            );
+                        }
+                        false
+                    });
             });
         });
     }
-    for (object, error) in links::dangling(
-        state.tables().0,
-        ordinal::<S, O>(),
-        table.find(Query::all()),
-    ) {
-        report(&object, error.to_string());
+    let dangling = S::def().links().map(|it| it.dangling(tables, ordinal));
+    for (object, error) in dangling.into_iter().flatten() {
+        report(&object.key(), error.to_string());
     }
 }
 
-const LISTED: &str = "the schema has the types that it visits";
-
-fn ordinal<S: Schema, O: Object>() -> usize {
-    ordinal_of::<S>(O::TABLE).expect(LISTED)
+fn kind<S: Schema, O: Object>() -> &'static KindDef {
+    let kind = S::def().kind(O::TABLE);
+    kind.expect("the schema has the types that it visits")
 }

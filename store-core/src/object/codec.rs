@@ -2,9 +2,8 @@
 
 #[cfg(feature = "derive")]
 mod content_hash;
+pub(crate) mod findings;
 pub(crate) mod fragile;
-pub(crate) mod kept;
-pub(crate) mod measurement;
 #[cfg(feature = "derive")]
 pub mod messagepack;
 #[cfg(feature = "derive")]

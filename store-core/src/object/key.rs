@@ -233,7 +233,7 @@ impl std::fmt::Debug for KeyBuf {
 /// - *Order-preserving*: `a < b` exactly if the encoded form of `a` is smaller than that of `b`.
 /// - *Prefix-free*: no encoded value is a prefix of another.
 /// - Page tokens contain encoded keys. If a release of your program changes an encoding that you have written by hand, raise the
-///   [format](crate::Object::FORMAT) of the tables that use it, so that the tokens of the other release are refused.
+///   [format](crate::Encoding::FORMAT) of the tables that use it, so that the tokens of the other release are refused.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a key",
     label = "this type cannot be a key",

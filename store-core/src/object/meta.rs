@@ -54,7 +54,7 @@ impl Meta {
         }
     }
 
-    /// Appends a 40-byte encoding, for implementations of [`Object::encode`](crate::Object::encode) that have no format
+    /// Appends a 40-byte encoding, for implementations of [`Encoding::encode`](crate::Encoding::encode) that have no format
     /// of their own.
     pub fn encode(&self, out: &mut Vec<u8>) {
         out.extend(self.version.get().to_le_bytes());

@@ -11,9 +11,11 @@ use crate::saved::digest::Digest;
 use crate::saved::load;
 use crate::saved::loaded::Keep;
 use crate::schema::codec::Record;
-use crate::schema::tables::Tables;
+use crate::schema::def::SchemaDef;
+use crate::schema::dyn_object::DynObject;
+use crate::schema::kind_def::Uniqueness;
 use crate::schema::{Schema, read_back};
-use crate::view::snapshot::{Root, Snapshot};
+use crate::view::snapshot::{AnySnapshot, Root};
 
 /// A description of a backup. Saving and [checking](check_backup) a backup return the same report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,19 +27,19 @@ pub struct BackupReport {
     pub epoch: Epoch,
     /// The name and the number of objects of each table, in schema order.
     pub tables: Vec<(&'static str, usize)>,
-    /// The [digest](Snapshot::digest) of the state. A store has the same digest after it has restored the backup.
+    /// The [digest](crate::Snapshot::digest) of the state. A store has the same digest after it has restored the backup.
     pub digest: Digest,
     /// Whether the backup is encrypted.
     pub is_encrypted: bool,
 }
 
 impl BackupReport {
-    pub(crate) fn of<S: Schema>(state: &Snapshot<S>, is_encrypted: bool) -> Self {
+    pub(crate) fn of(schema: &SchemaDef, state: &AnySnapshot, is_encrypted: bool) -> Self {
         Self {
-            version: state.version(),
-            epoch: state.epoch(),
+            version: state.root.position.version,
+            epoch: state.root.position.epoch,
             tables: state.table_sizes().collect(),
-            digest: state.digest(),
+            digest: Digest::of(state, schema.digest_order),
             is_encrypted,
         }
     }
@@ -81,31 +83,36 @@ pub fn check_backup<S: Schema>(
     mut from: impl Read,
     key: Option<&Key>,
 ) -> Result<BackupReport, RestoreError> {
-    let (state, is_encrypted) = read_backup::<S>(&mut from, key, &|object, _| Some(object))?;
-    Ok(BackupReport::of(
-        &Snapshot::new(Arc::new(state)),
-        is_encrypted,
-    ))
+    check(S::def(), &mut from, key)
+}
+
+fn check(
+    schema: &'static SchemaDef,
+    from: &mut dyn Read,
+    key: Option<&Key>,
+) -> Result<BackupReport, RestoreError> {
+    let (state, is_encrypted) = read_backup(schema, from, key, &|object, _| Some(object))?;
+    let state = AnySnapshot::new(Arc::new(state));
+    Ok(BackupReport::of(schema, &state, is_encrypted))
 }
 
 /// Gets an object and its record, and returns the object to keep in its place.
-type Filter<'a, S> =
-    &'a (dyn Fn(<S as Schema>::Any, Option<&Record<'_>>) -> Option<<S as Schema>::Any> + Sync);
+type Filter<'a> = &'a (dyn Fn(DynObject, &Record<'_>) -> Option<DynObject> + Sync);
 
 /// Returns the state in a backup, and whether that is encrypted. It has the objects that `keep` returns.
-pub(crate) fn read_backup<S: Schema>(
+pub(crate) fn read_backup(
+    schema: &'static SchemaDef,
     from: &mut dyn Read,
     key: Option<&Key>,
-    keep: Filter<'_, S>,
-) -> Result<(Root<S>, bool), RestoreError> {
+    keep: Filter<'_>,
+) -> Result<(Root, bool), RestoreError> {
     backup::read(from, key, |saved| {
-        let keep: Keep<'_, S> = &|object, record| Ok(keep(as_logged::<S>(&object)?, record));
-        let (position, tables) = load::<S>(saved, keep, Tables::filled)?;
-        Ok(Root { position, tables })
+        let keep: Keep<'_> = &|object, record| Ok(keep(as_logged(&object)?, record));
+        load(schema, saved, keep, Uniqueness::Enforced)
     })
 }
 
 /// Returns a saved object as other replicas will decode it from the log.
-pub(crate) fn as_logged<S: Schema>(object: &S::Any) -> Result<S::Any, RestoreError> {
-    read_back::converted::<S>(object).map_err(|error| RestoreError::Object(error.to_string()))
+pub(crate) fn as_logged(object: &DynObject) -> Result<DynObject, RestoreError> {
+    read_back::converted(object).map_err(|error| RestoreError::Object(error.to_string()))
 }

@@ -6,10 +6,11 @@ use crate::engine::Share;
 use crate::object::codec::purpose::{self, Purpose};
 use crate::object::fnv;
 use crate::object::key::KeyBuf;
+use crate::schema::Schema;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
-use crate::schema::kind::KindDef;
-use crate::schema::{Schema, kind_of};
-use crate::view::snapshot::Snapshot;
+use crate::schema::tables::{AnyTable, Tables};
+use crate::view::snapshot::{AnySnapshot, Snapshot};
 use crate::watch::subscription::EventBatch;
 
 /// A hash of a state. Two states with the same objects have the same digest, however they were reached.
@@ -55,9 +56,21 @@ impl Digest {
     /// log.
     #[must_use]
     pub fn after<S: Schema>(self, transaction: &EventBatch<S>) -> Option<Self> {
+        self.after_events(transaction.events(), S::DIGEST_ORDER)
+    }
+
+    pub(super) fn of(state: &AnySnapshot, order: Order) -> Self {
+        Self {
+            sum: table_sums(&state.root.tables, order).fold(0, u128::wrapping_add),
+            is_numbered: !order.is_empty(),
+            has_state: state.has_state,
+        }
+    }
+
+    fn after_events(self, events: &[Event], order: Order) -> Option<Self> {
         let (mut sum, mut form) = (self.sum, Vec::new());
-        for event in transaction {
-            sum = sum.wrapping_add(hash_change(event, &mut form)?);
+        for event in events {
+            sum = sum.wrapping_add(hash_change(event, order, &mut form)?);
         }
         Some(Self {
             sum,
@@ -76,11 +89,7 @@ impl<S: Schema> Snapshot<S> {
     /// cached, and shared by all snapshots with the same content. Transactions pay nothing for it.
     #[must_use]
     pub fn digest(&self) -> Digest {
-        Digest {
-            sum: self.table_sums().fold(0, u128::wrapping_add),
-            is_numbered: !S::DIGEST_ORDER.is_empty(),
-            has_state: self.has_state(),
-        }
+        Digest::of(&self.any, S::DIGEST_ORDER)
     }
 
     /// For `store-service`: returns the name and the hash of each table after these further transactions, like [`Digest::after`].
@@ -90,56 +99,62 @@ impl<S: Schema> Snapshot<S> {
         &self,
         transactions: &[EventBatch<S>],
     ) -> Option<Vec<(&'static str, u128)>> {
-        let (mut sums, mut form) = (self.table_sums().collect::<Vec<_>>(), Vec::new());
-        for event in transactions.iter().flatten() {
-            let sum = &mut sums[event.ordinal()];
-            *sum = sum.wrapping_add(hash_change(event, &mut form)?);
-        }
-        Some(S::kinds().iter().map(KindDef::table).zip(sums).collect())
-    }
-
-    fn table_sums(&self) -> impl Iterator<Item = u128> {
-        let tables = self.tables_so_far();
-        let digests = S::kinds().iter().enumerate();
-        digests.map(|(ordinal, kind)| {
-            tables.digest(ordinal, || {
-                let (mut sum, mut form) = (0_u128, Vec::new());
-                (kind.scan)(tables, Share::ALL, &mut |object| {
-                    // A sum does not depend on the order of the objects.
-                    sum = sum.wrapping_add(hash_object::<S>(&object, &mut form));
-                });
-                sum
-            })
-        })
+        let events = &mut transactions.iter().flatten();
+        table_hashes_after(&self.any.root.tables, S::DIGEST_ORDER, events)
     }
 }
 
+/// The [`Schema::DIGEST_ORDER`] of a schema.
+pub(super) type Order = &'static [&'static str];
+
+fn table_hashes_after(
+    tables: &Tables,
+    order: Order,
+    events: &mut dyn Iterator<Item = &Event>,
+) -> Option<Vec<(&'static str, u128)>> {
+    let (mut sums, mut form) = (table_sums(tables, order).collect::<Vec<_>>(), Vec::new());
+    for event in events {
+        let sum = &mut sums[event.ordinal()];
+        *sum = sum.wrapping_add(hash_change(event, order, &mut form)?);
+    }
+    Some(tables.iter().map(AnyTable::name).zip(sums).collect())
+}
+
+fn table_sums(tables: &Tables, order: Order) -> impl Iterator<Item = u128> {
+    tables.iter().enumerate().map(move |(ordinal, table)| {
+        tables.digest(ordinal, || {
+            let (mut sum, mut form) = (0_u128, Vec::new());
+            table.scan(Share::ALL, &mut |object| {
+                // A sum does not depend on the order of the objects.
+                sum = sum.wrapping_add(hash_object(&object, order, &mut form));
+            });
+            sum
+        })
+    })
+}
+
 /// Returns what a change adds to the sum of its table. `None` if its old object is unknown.
-fn hash_change<S: Schema>(event: &Event<S>, form: &mut Vec<u8>) -> Option<u128> {
+fn hash_change(event: &Event, order: Order, form: &mut Vec<u8>) -> Option<u128> {
     let (old, new) = match event {
         Event::Created(new) => (None, Some(new)),
         Event::Updated { old, new } => (Some(old.as_ref()?), Some(new)),
         Event::Deleted(old) => (Some(old), None),
     };
     let mut hash =
-        |object: Option<&S::Any>| object.map_or(0, |object| hash_object::<S>(object, form));
+        |object: Option<&DynObject>| object.map_or(0, |object| hash_object(object, order, form));
     Some(hash(new).wrapping_sub(hash(old)))
 }
 
 /// Returns the hash of an object and its kind. `form` is a buffer.
-fn hash_object<S: Schema>(object: &S::Any, form: &mut Vec<u8>) -> u128 {
-    let kind = kind_of::<S>(object);
-    let encode = |form| purpose::with(Purpose::Digesting, || (kind.encode)(object, form));
+fn hash_object(object: &DynObject, order: Order, form: &mut Vec<u8>) -> u128 {
+    let encode = |form| purpose::with(Purpose::Digesting, || object.erased().encode(form));
     form.clear();
-    if let Some(number) = S::DIGEST_ORDER
-        .iter()
-        .position(|table| *table == kind.table())
-    {
+    if let Some(number) = order.iter().position(|table| *table == object.table()) {
         form.extend_from_slice(&(number as u64).to_le_bytes());
         encode(form);
     } else {
-        form.extend_from_slice(KeyBuf::of(kind.table()).as_slice());
-        match purpose::with(Purpose::Hashing, || (kind.content_hash)(object)) {
+        form.extend_from_slice(KeyBuf::of(object.table()).as_slice());
+        match purpose::with(Purpose::Hashing, || object.erased().content_hash()) {
             Some(content) => form.extend_from_slice(&content.to_le_bytes()),
             None => encode(form),
         }

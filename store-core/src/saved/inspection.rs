@@ -1,6 +1,6 @@
 //! Finds the stored fields that this program drops when it decodes an object.
 //!
-//! Tables with an encoding of their own, and records of an earlier format, are left out, because the program's own code reads them.
+//! Tables that are encoded by hand, and records of an earlier format, are left out, because the program's own code reads them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use crate::object::codec::purpose;
 use crate::object::distance;
 use crate::schema::codec::Record;
-use crate::schema::{Schema, kind_of};
+use crate::schema::dyn_object::DynObject;
 
 /// Decodes an object and encodes it again. Returns `None` if it cannot be decoded.
 pub type Recode<'a> = &'a dyn Fn(&[u8]) -> Option<Vec<u8>>;
@@ -31,15 +31,15 @@ pub struct Inspection {
 
 impl Inspection {
     /// Returns the paths of the fields that an object has lost of its stored bytes, each with the name of the table before it.
-    pub(crate) fn dropped<S: Schema>(self, object: &S::Any, stored: &[u8]) -> BTreeSet<String> {
-        let kind = kind_of::<S>(object);
-        let encode = |object: &S::Any| {
+    pub(crate) fn dropped(self, object: &DynObject, stored: &[u8]) -> BTreeSet<String> {
+        let kind = object.kind();
+        let encode = |object: &DynObject| {
             let mut bytes = Vec::new();
             if self.includes_stowed {
                 // A value that cannot be read keeps its bytes.
-                _ = purpose::renewing(|| (kind.encode)(object, &mut bytes));
+                _ = purpose::renewing(|| object.erased().encode(&mut bytes));
             } else {
-                (kind.encode)(object, &mut bytes);
+                object.erased().encode(&mut bytes);
             }
             bytes
         };
@@ -47,42 +47,22 @@ impl Inspection {
         if distance(&kept, stored) == 0 {
             return BTreeSet::new();
         }
-        let recode = |bytes: &[u8]| Some(encode(&(kind.decode)(kind.format, bytes).ok()?));
-        self.paths(kind.table(), stored, &kept, &recode)
-    }
-
-    /// Maps and sets are large, so this function has no type parameter.
-    fn paths(
-        self,
-        table: &str,
-        stored: &[u8],
-        kept: &[u8],
-        recode: Recode<'_>,
-    ) -> BTreeSet<String> {
-        let paths = (self.find)(stored, kept, recode).into_iter();
-        paths.map(|it| format!("{table}.{it}")).collect()
+        let recode = |bytes: &[u8]| Some(encode(&kind.decode(kind.format, bytes).ok()?));
+        let paths = (self.find)(stored, &kept, &recode).into_iter();
+        paths.map(|it| format!("{}.{it}", kind.table())).collect()
     }
 
     /// Counts the fields that an object has lost of its record.
-    pub(crate) fn count<S: Schema>(
-        self,
-        object: &S::Any,
-        record: &Record<'_>,
-        all: &Mutex<DroppedFields>,
-    ) {
-        add(self.dropped_from::<S>(object, record), all);
+    pub(crate) fn count(self, object: &DynObject, record: &Record<'_>, all: &Mutex<DroppedFields>) {
+        add(self.dropped_from(object, record), all);
     }
 
     /// Like [`Inspection::dropped`], for a record of any table and format.
-    pub(crate) fn dropped_from<S: Schema>(
-        self,
-        object: &S::Any,
-        record: &Record<'_>,
-    ) -> BTreeSet<String> {
-        if !counts::<S>(object, record) {
+    pub(crate) fn dropped_from(self, object: &DynObject, record: &Record<'_>) -> BTreeSet<String> {
+        if !counts(record) {
             return BTreeSet::new();
         }
-        self.dropped::<S>(object, record.body)
+        self.dropped(object, record.body)
     }
 }
 
@@ -119,15 +99,14 @@ impl FirstBackup {
         lock(&self.dropped).clear();
     }
 
-    pub(crate) fn inspect<S: Schema>(&self, object: &S::Any, record: &Record<'_>) {
-        self.inspection.count::<S>(object, record, &self.dropped);
+    pub(crate) fn inspect(&self, object: &DynObject, record: &Record<'_>) {
+        self.inspection.count(object, record, &self.dropped);
     }
 }
 
 /// Whether serde has decoded an object straight from its record.
-pub(crate) fn counts<S: Schema>(object: &S::Any, record: &Record<'_>) -> bool {
-    let kind = kind_of::<S>(object);
-    kind.is_derived && record.format == kind.format
+pub(crate) const fn counts(record: &Record<'_>) -> bool {
+    record.kind.is_derived && record.format == record.kind.format
 }
 
 pub(crate) fn lock<T>(found: &Mutex<T>) -> MutexGuard<'_, T> {

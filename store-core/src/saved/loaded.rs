@@ -5,24 +5,22 @@ use std::sync::Arc;
 
 use proposer::{DecodeError, RestoreError};
 
-use crate::schema::codec::{Record, unknown_table_of_record};
+use crate::schema::codec::{Record, UnknownTable, read_marked, read_record};
+use crate::schema::def::SchemaDef;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::originals::{Original, Originals};
-use crate::schema::{AnyObject as _, Schema};
+use crate::schema::read_back;
 
-/// Returns the object to keep in place of a decoded one, if any. It also gets the object's record, unless the schema has an encoding of its own.
+/// Gets a decoded object and its record, and returns the object to keep in its place, if any.
 ///
 /// It runs on the thread that has decoded the object, which then reuses the freed memory.
-pub(crate) type Keep<'a, S> = &'a (
-        dyn Fn(
-    <S as Schema>::Any,
-    Option<&Record<'_>>,
-) -> Result<Option<<S as Schema>::Any>, RestoreError>
-            + Sync
-    );
+pub(crate) type Keep<'a> =
+    &'a (dyn Fn(DynObject, &Record<'_>) -> Result<Option<DynObject>, RestoreError> + Sync);
 
-pub(super) struct Loaded<S: Schema> {
+pub(super) struct Loaded<'a> {
+    schema: &'a SchemaDef,
     /// The objects of each kind.
-    pub(super) kinds: Vec<Vec<S::Any>>,
+    pub(super) kinds: Vec<Vec<DynObject>>,
     pub(super) originals: Originals,
     /// The records that the second section repeats. They are not decoded yet, because this release may lack the code for their format.
     repeated: VecDeque<Box<[u8]>>,
@@ -38,29 +36,26 @@ pub(super) struct BadRecord {
 }
 
 /// A record of the first section.
-pub(super) enum Decoded<S: Schema> {
+pub(super) enum Decoded {
     /// An object, with its record if that has an earlier format.
-    Object(S::Any, Option<Arc<Original>>),
+    Object(DynObject, Option<Arc<Original>>),
     Repeated(Box<[u8]>),
     /// Its table is retired, or the reader does not keep it.
     Dropped,
 }
 
-impl<S: Schema> Loaded<S> {
-    pub(super) fn new() -> Self {
-        let mut kinds = Vec::new();
-        for _ in S::kinds() {
-            kinds.push(Vec::new());
-        }
+impl<'a> Loaded<'a> {
+    pub(super) fn new(schema: &'a SchemaDef) -> Self {
         Self {
-            kinds,
+            schema,
+            kinds: vec![Vec::new(); schema.kinds().len()],
             originals: Originals::default(),
             repeated: VecDeque::new(),
         }
     }
 
     /// Adds the records of a frame of the first section, and returns their number.
-    pub(super) fn add_frame(&mut self, records: Vec<Decoded<S>>) -> u64 {
+    pub(super) fn add_frame(&mut self, records: Vec<Decoded>) -> u64 {
         let count = records.len() as u64;
         for record in records {
             self.add(record);
@@ -72,7 +67,7 @@ impl<S: Schema> Loaded<S> {
     pub(super) fn read_repeated(
         &mut self,
         mut frame: &[u8],
-        keep: Keep<'_, S>,
+        keep: Keep<'_>,
     ) -> Result<u64, DecodeError> {
         let mut count = 0;
         while !frame.is_empty() {
@@ -82,35 +77,20 @@ impl<S: Schema> Loaded<S> {
         Ok(count)
     }
 
-    fn read_repetition(
-        &mut self,
-        records: &mut &[u8],
-        keep: Keep<'_, S>,
-    ) -> Result<(), DecodeError> {
-        let first = self
-            .repeated
-            .pop_front()
-            .ok_or("its second section has too many objects")?;
-        let (older, newer) = (
-            Record::read::<S>(&mut &*first)?,
-            Record::read::<S>(records)?,
-        );
-        let Some(kind) = newer.kind::<S>()? else {
+    fn read_repetition(&mut self, records: &mut &[u8], keep: Keep<'_>) -> Result<(), DecodeError> {
+        let first = self.repeated.pop_front();
+        let first = first.ok_or("its second section has too many objects")?;
+        let older = read_record(self.schema, &mut &*first)?;
+        let newer = read_record(self.schema, records)?;
+        let Some((older, newer)) = older.zip(newer) else {
+            // The table is retired.
             return Ok(());
         };
-        let readable = if newer.format <= kind.format {
-            &newer
-        } else {
-            &older
-        };
-        let object = readable.decode::<S>()?;
-        let object = object.map(|it| keep(it, Some(readable))).transpose()?;
-        let original = if newer.format < kind.format {
-            newer
-        } else {
-            older
-        };
-        self.add(Decoded::of(object.flatten(), Some(original)));
+        let known = newer.kind.format;
+        let readable = if newer.format <= known { newer } else { older };
+        let original = if newer.format < known { newer } else { older };
+        let object = keep(read_back::decode(readable)?, &readable)?;
+        self.add(Decoded::of(object, original));
         Ok(())
     }
 
@@ -118,7 +98,7 @@ impl<S: Schema> Loaded<S> {
         !self.repeated.is_empty()
     }
 
-    fn add(&mut self, record: Decoded<S>) {
+    fn add(&mut self, record: Decoded) {
         match record {
             Decoded::Object(object, original) => {
                 if let Some(original) = original {
@@ -132,41 +112,39 @@ impl<S: Schema> Loaded<S> {
     }
 }
 
-impl<S: Schema> Decoded<S> {
-    fn of(object: Option<S::Any>, record: Option<Record<'_>>) -> Self {
+impl Decoded {
+    fn of(object: Option<DynObject>, record: Record<'_>) -> Self {
         object.map_or(Self::Dropped, |object| {
-            let original = record.and_then(|record| record.to_original::<S>(&object));
+            let original = record.to_original(&object);
             Self::Object(object, original)
         })
     }
 }
 
 /// Decodes a frame of the first section. It depends on no other frame.
-pub(super) fn decode_frame<S: Schema>(
+pub(super) fn decode_frame(
+    schema: &SchemaDef,
     mut frame: &[u8],
-    keep: Keep<'_, S>,
-) -> Result<Vec<Decoded<S>>, DecodeError> {
+    keep: Keep<'_>,
+) -> Result<Vec<Decoded>, DecodeError> {
     let mut records = Vec::new();
     while !frame.is_empty() {
-        let bytes = frame;
-        records.push(match Record::peek::<S>(bytes) {
-            Some((record, rest)) if record.is_repeated => {
-                frame = rest;
-                Decoded::Repeated(bytes[..bytes.len() - rest.len()].into())
+        let before = records.len() as u64;
+        // The position of a record does not help with a table that the program lacks.
+        let locate = |cause: DecodeError| -> DecodeError {
+            if cause.is::<UnknownTable>() {
+                return cause;
             }
-            peeked => {
-                let object = S::read_record(&mut frame).map_err(|cause| {
-                    unknown_table_of_record::<S>(bytes).unwrap_or_else(|| {
-                        BadRecord {
-                            before: records.len() as u64,
-                            cause,
-                        }
-                        .into()
-                    })
-                })?;
-                let record = peeked.map(|(record, _)| record);
-                let kept = object.map(|it| keep(it, record.as_ref())).transpose()?;
-                Decoded::of(kept.flatten(), record)
+            BadRecord { before, cause }.into()
+        };
+        let start = frame;
+        let (record, is_repeated) = read_marked(schema, &mut frame).map_err(locate)?;
+        records.push(match record {
+            _ if is_repeated => Decoded::Repeated(start[..start.len() - frame.len()].into()),
+            None => Decoded::Dropped,
+            Some(record) => {
+                let object = read_back::decode(record).map_err(locate)?;
+                Decoded::of(keep(object, &record)?, record)
             }
         });
     }

@@ -15,7 +15,6 @@ pub(crate) mod loaded;
 pub(crate) mod progress;
 pub(crate) mod unchecked;
 
-use std::any::Any;
 use std::io::{self, BufRead as _, Read, Write};
 use std::{iter, thread};
 
@@ -28,11 +27,13 @@ use crate::saved::loaded::{BadRecord, Keep, Loaded, decode_frame};
 use crate::saved::progress::{Progress, Tell};
 use crate::saved::unchecked::Unchecked;
 use crate::schema::codec::Record;
+use crate::schema::def::SchemaDef;
+use crate::schema::dyn_object::DynObject;
+use crate::schema::kind_def::Uniqueness;
 use crate::schema::originals::Originals;
+use crate::schema::read_back;
 use crate::schema::tables::Tables;
-use crate::schema::{AnyObject as _, Schema, kind_of, read_back};
-use crate::view::read::Read as _;
-use crate::view::snapshot::Snapshot;
+use crate::view::snapshot::Root;
 
 /// Size of the header of a frame: length and checksum.
 const FRAME_HEADER: usize = 4 + 4;
@@ -49,106 +50,81 @@ const FRAMES_UNTHREADED: usize = 8;
 ///
 /// # Errors
 /// If writing to `out` fails, or an object could not be read back.
-pub(crate) fn save<S: Schema>(
-    snapshot: &Snapshot<S>,
+pub(crate) fn save(
+    Root { position, tables }: &Root,
     unchecked: &Unchecked,
     out: &mut dyn Write,
     tell: Tell<'_>,
 ) -> io::Result<LogPosition> {
-    let position = snapshot.log_position();
-    saved_header::write(position, out)?;
+    saved_header::write(*position, out)?;
 
-    let records = unchecked.records_of(position.version);
-    let originals = originals_to_save(snapshot.tables().0);
-    let original =
-        |object: &S::Any| originals.get(object.ordinal(), || (kind_of::<S>(object).key)(object));
+    let are_checked = unchecked.has_none_at(position.version);
+    let write = |object: &DynObject, frame: &mut Vec<u8>| {
+        if are_checked {
+            Record::of(object, |record| record.write(frame));
+        } else {
+            read_back::write_record(object, frame)?;
+        }
+        Ok(true)
+    };
+    let originals = originals_to_save(tables);
+    let original = |object: &DynObject| originals.get(object.ordinal(), || object.key());
     let mut progress = Progress {
         objects: 0,
         bytes: saved_header::SIZE as u64,
-        objects_total: snapshot.objects(),
+        objects_total: tables.objects() as u64,
     };
     let mut report = |objects: u64, bytes: usize| {
         progress.objects = progress.objects.max(objects);
         progress.bytes += bytes as u64;
         tell(progress);
     };
-    write_section(
-        snapshot,
-        out,
-        &mut report,
-        &|object, frame| match original(object) {
-            Some(original) => {
-                Record::of_original(kind_of::<S>(object).table(), original).write(frame);
-                Ok(true)
-            }
-            None => records.write::<S>(object, frame).map(|()| true),
-        },
-    )?;
+    write_section(tables, out, &mut report, &|object, frame| {
+        let Some(original) = original(object) else {
+            return write(object, frame);
+        };
+        Record::of_original(object.kind(), original).write_repeated(frame);
+        Ok(true)
+    })?;
     if !originals.is_empty() {
-        write_section(
-            snapshot,
-            out,
-            &mut report,
-            &|object, frame| match original(object) {
-                Some(_) => records.write::<S>(object, frame).map(|()| true),
-                None => Ok(false),
-            },
-        )?;
+        write_section(tables, out, &mut report, &|object, frame| {
+            original(object).map_or(Ok(false), |_| write(object, frame))
+        })?;
     }
     unchecked.pass(position.version);
-    Ok(position)
+    Ok(*position)
 }
 
 /// Returns the originals of each table in which all objects have one.
 ///
-/// Leaves out records that this program would not read any more, or that are not in the encoding of its checkpoints.
-fn originals_to_save<S: Schema>(tables: &Tables<S>) -> Originals {
+/// Leaves out records that this program would not read any more, or whose frame could not name their format.
+fn originals_to_save(tables: &Tables) -> Originals {
     let mut originals = tables.originals.clone();
     originals.retain(&|ordinal, len, first| {
-        let (kind, mut bytes) = (&S::kinds()[ordinal], Vec::new());
-        Record::of_original(kind.table(), first).write(&mut bytes);
-        let Ok(Some(object)) = S::read_record(&mut bytes.as_slice()) else {
+        let kind = tables.kinds()[ordinal];
+        if len != tables.any(ordinal).len() || kind.framing.is_some() {
             return false;
-        };
-        // An extension reads such records of inherited tables, but its base may write others.
-        bytes.clear();
-        len == (kind.len)(tables)
-            && read_back::write_record::<S>(&object, &mut bytes).is_ok()
-            && Record::peek::<S>(&bytes).is_some()
+        }
+        let object = read_back::decode(Record::of_original(kind, first));
+        object.is_ok_and(|object| read_back::write_record(&object, &mut Vec::new()).is_ok())
     });
     originals
 }
 
 /// Appends the record of an object to a frame. Returns false if the section has none for this object.
-type WriteRecord<'a, S> = &'a dyn Fn(&<S as Schema>::Any, &mut Vec<u8>) -> Result<bool, RuleError>;
-
-/// Like [`WriteRecord`], for one object of any schema.
-type WriteOne<'a> = &'a dyn Fn(&mut Vec<u8>) -> Result<bool, RuleError>;
-
-type AddOne<'a> = &'a mut dyn FnMut(WriteOne<'_>);
+type WriteRecord<'a> = &'a dyn Fn(&DynObject, &mut Vec<u8>) -> Result<bool, RuleError>;
 
 /// Writes frames of records, and their end. `report` gets the number of records so far, and the bytes since its last call.
-fn write_section<S: Schema>(
-    snapshot: &Snapshot<S>,
+fn write_section(
+    tables: &Tables,
     out: &mut dyn Write,
     report: &mut dyn FnMut(u64, usize),
-    write_record: WriteRecord<'_, S>,
-) -> io::Result<()> {
-    write_erased_section(out, report, &|add| {
-        snapshot.for_each(|object| add(&|frame| write_record(&object, frame)));
-    })
-}
-
-/// Does the work of [`write_section`], without a type parameter.
-fn write_erased_section(
-    out: &mut dyn Write,
-    report: &mut dyn FnMut(u64, usize),
-    for_each_object: &dyn Fn(AddOne<'_>),
+    write_record: WriteRecord<'_>,
 ) -> io::Result<()> {
     let mut frame = Vec::with_capacity(FRAME_BYTES + FRAME_BYTES / 4);
     let mut records = 0_u64;
-    let mut add = |write_record: WriteOne<'_>| {
-        let is_written = write_record(&mut frame);
+    let mut add = |object: DynObject| {
+        let is_written = write_record(&object, &mut frame);
         records += u64::from(
             is_written.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?,
         );
@@ -160,7 +136,7 @@ fn write_erased_section(
         io::Result::Ok(())
     };
     let mut result = Ok(());
-    for_each_object(&mut |object| {
+    tables.for_each(&mut |object| {
         if result.is_ok() {
             result = add(object);
         }
@@ -192,41 +168,37 @@ fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
     out.write_all(body)
 }
 
-/// Builds the tables from the objects of each kind.
-type Fill<S> = fn(&[Vec<<S as Schema>::Any>], Version) -> Result<Tables<S>, String>;
-
 /// Reads a checkpoint.
 ///
 /// # Errors
 /// If it is damaged, or this program cannot read it.
-pub(crate) fn load<S: Schema>(
+pub(crate) fn load(
+    schema: &'static SchemaDef,
     from: &mut dyn Read,
-    keep: Keep<'_, S>,
-    fill: Fill<S>,
-) -> Result<(LogPosition, Tables<S>), RestoreError> {
+    keep: Keep<'_>,
+    uniqueness: Uniqueness,
+) -> Result<Root, RestoreError> {
     let mut from = CountingReader { from, offset: 0 };
     let position = read_header(&mut from)?;
-    let mut loaded = Loaded::<S>::new();
+    let mut loaded = Loaded::new(schema);
     read_section(
         &mut from,
-        &|frame| decode_frame::<S>(frame, keep),
+        &|frame| decode_frame(schema, frame, keep),
         &mut |records| Ok(loaded.add_frame(records)),
     )?;
     if loaded.awaits_repetitions() {
         let start = from.offset;
         // Each record depends on one of the first section, so this thread decodes them.
-        read_section(&mut from, &|frame| Ok(frame.to_vec()), &mut |frame: Vec<
-            u8,
-        >| {
-            loaded.read_repeated(&frame, keep)
-        })?;
+        let add = &mut |frame: Vec<u8>| loaded.read_repeated(&frame, keep);
+        read_section(&mut from, &|frame| Ok(frame.to_vec()), add)?;
         if loaded.awaits_repetitions() {
             return Err(damaged(start, "its second section lacks objects"));
         }
     }
-    let mut tables = fill(&loaded.kinds, position.version).map_err(RestoreError::Object)?;
+    let tables = Tables::filled(schema.kinds(), &loaded.kinds, position.version, uniqueness);
+    let mut tables = tables.map_err(RestoreError::Object)?;
     tables.originals = loaded.originals;
-    Ok((position, tables))
+    Ok(Root { position, tables })
 }
 
 /// Verifies the checksums of a checkpoint, and decodes nothing.
@@ -258,27 +230,11 @@ pub(crate) fn verify(from: &mut dyn Read) -> Result<(), RestoreError> {
 }
 
 /// Reads frames of records, and their end. `decode` may run on other threads. `add` gets its results in order, and returns the number of
-/// records in each. `report` gets the number of records so far, and the offset.
-fn read_section<T: Send + 'static>(
+/// records in each.
+fn read_section<T: Send>(
     from: &mut CountingReader<'_>,
     decode: &(dyn Fn(&[u8]) -> Result<T, DecodeError> + Sync),
     add: &mut dyn FnMut(T) -> Result<u64, DecodeError>,
-) -> Result<(), RestoreError> {
-    read_erased_section(
-        from,
-        &|frame| Ok(Box::new(decode(frame)?)),
-        &mut |decoded| add(*decoded.downcast().expect("the result of `decode`")),
-    )
-}
-
-/// A decoded frame of any type.
-type AnyFrame = Box<dyn Any + Send>;
-
-/// Does the work of [`read_section`]. The code for threads is large, so this function has no type parameter.
-fn read_erased_section(
-    from: &mut CountingReader<'_>,
-    decode: &(dyn Fn(&[u8]) -> Result<AnyFrame, DecodeError> + Sync),
-    add: &mut dyn FnMut(AnyFrame) -> Result<u64, DecodeError>,
 ) -> Result<(), RestoreError> {
     let (mut objects, mut read) = (0_u64, Ok(()));
     let jobs = iter::from_fn(|| {

@@ -4,12 +4,8 @@
 //! objects are *unchecked*: those of a checkpoint, and those that another release has written to the log. They count as checked once a
 //! save has read all objects back.
 
-use std::cell::Cell;
-
 use proposer::Version;
 
-use crate::object::error::RuleError;
-use crate::schema::{AnyObject as _, Schema, read_back};
 use crate::wait::sync::{Mutex, lock};
 
 /// What is known about the committed states of a store. By default, any of them may have unchecked objects.
@@ -22,13 +18,6 @@ struct Known {
     arrived: Version,
     /// The states from this version on have none.
     none_from: Option<Version>,
-}
-
-/// Writes the records of one state.
-pub(super) struct Records {
-    are_checked: bool,
-    /// The ordinal of the current table, and whether its further objects need no check.
-    table: Cell<Option<(usize, bool)>>,
 }
 
 impl Unchecked {
@@ -46,38 +35,8 @@ impl Unchecked {
         }
     }
 
-    pub(super) fn records_of(&self, version: Version) -> Records {
-        Records {
-            are_checked: lock(&self.0).none_from.is_some_and(|from| from <= version),
-            table: Cell::new(None),
-        }
-    }
-}
-
-impl Records {
-    /// Appends the record of an object.
-    ///
-    /// The first object of each table is always read back. It shows whether checkpoints have the records of the log. If the schema has two
-    /// encodings, only that of the log was checked.
-    ///
-    /// # Errors
-    /// If the record could not be read.
-    pub(super) fn write<S: Schema>(
-        &self,
-        object: &S::Any,
-        out: &mut Vec<u8>,
-    ) -> Result<(), RuleError> {
-        let (ordinal, start) = (object.ordinal(), out.len());
-        match self.table.get().filter(|(current, _)| *current == ordinal) {
-            Some((_, true)) => S::write_record(object, out),
-            Some((_, false)) => read_back::write_record::<S>(object, out)?,
-            None => {
-                read_back::write_record::<S>(object, out)?;
-                let is_checked =
-                    self.are_checked && read_back::is_logged_as::<S>(object, &out[start..]);
-                self.table.set(Some((ordinal, is_checked)));
-            }
-        }
-        Ok(())
+    /// Whether the state at a version is known to have no unchecked object.
+    pub(super) fn has_none_at(&self, version: Version) -> bool {
+        lock(&self.0).none_from.is_some_and(|from| from <= version)
     }
 }

@@ -20,7 +20,7 @@ pub(crate) struct Cascade {
 
 impl Cascade {
     /// Reads each reference to an object of the cascade at most once.
-    pub(crate) fn of<S>(links: &Links, tables: &Tables<S>, mut rows: Vec<Row>) -> Self {
+    pub(crate) fn of(links: &Links, tables: &Tables, mut rows: Vec<Row>) -> Self {
         let mut positions: HashMap<_, _> = rows.iter().copied().zip(0..).collect();
         let (mut referrers, mut first, mut hold) = (Vec::new(), None, None);
         while let Some(&target) = rows.get(referrers.len()) {

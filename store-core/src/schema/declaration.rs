@@ -41,6 +41,7 @@
 /// The macro declares the unit struct, and implements [`Schema`] for it and [`Kind`](crate::Kind) for each table. Items that follow the
 /// braces, such as [`RETIRED_TABLES`], become part of the implementation of `Schema`. [`Schema::Any`] is an enum
 /// with a variant for each table, such as `Job(Arc<Job>)`. To match on it, give it a name: `type Any = <Tables as Schema>::Any;`.
+/// [`DynObject::to_any`](crate::DynObject::to_any) returns the object of an event in this form.
 ///
 /// # Extending a schema
 /// `struct Mine: Base { … }` has all tables of another schema, and the listed ones. The base may come from another crate, and may itself
@@ -106,7 +107,7 @@ macro_rules! schema {
 
                 impl $crate::Schema for $schema {
                     type Any = __AnyObject;
-                    $($crate::schema!(@encoding $base);)?
+                    $($crate::schema!(@inherited_items $base);)?
                     $($items)*
                 }
 
@@ -164,35 +165,46 @@ macro_rules! schema {
             enum __Ordinal { $(#[cfg($cfg)] $name),* }
 
             const __INHERITED: usize = 0 $(+ <<$base as $crate::Schema>::Any as $crate::plumbing::AnyObject<$base>>::KINDS)?;
-            const __OWN: &[$crate::plumbing::KindDef<$schema>] = &[$(#[cfg($cfg)] $crate::plumbing::KindDef::of::<$kind>()),*];
+
+            impl ::std::convert::From<$any> for $crate::DynObject {
+                #[inline]
+                fn from(object: $any) -> Self {
+                    match object {
+                        $($any::Base(object) => <<$base as $crate::Schema>::Any as ::std::convert::Into<Self>>::into(object),)?
+                        $(#[cfg($cfg)] $any::$name(object) => Self::new::<$schema, $kind>(object),)*
+                    }
+                }
+            }
 
             impl $crate::plumbing::AnyObject<$schema> for $any {
                 const KINDS: usize = __INHERITED + <[()]>::len(&[$(#[cfg($cfg)] ()),*]);
+                const BASES: u8 = 0 $(+ 1 + <<$base as $crate::Schema>::Any as $crate::plumbing::AnyObject<$base>>::BASES)?;
 
-                fn ordinal(&self) -> usize {
-                    match *self {
-                        $(Self::Base(ref object) => $crate::plumbing::AnyObject::<$base>::ordinal(object),)?
-                        $(#[cfg($cfg)] Self::$name(_) => __INHERITED + __Ordinal::$name as usize,)*
-                    }
+                #[inline]
+                fn of(_object: &$crate::DynObject) -> ::std::option::Option<Self> {
+                    $(
+                        #[cfg($cfg)]
+                        if let ::std::option::Option::Some(object) = _object.of::<$kind>() {
+                            return ::std::option::Option::Some(Self::$name(::std::sync::Arc::clone(object)));
+                        }
+                    )*
+                    ::std::option::Option::None $(.or(_object.to_any::<$base>().map(Self::Base)))?
                 }
 
-                // Inlined, it would make every crate that uses the schema compile all its tables again.
-                #[inline(never)]
-                fn kinds() -> &'static [$crate::plumbing::KindDef<$schema>] {
-                    $crate::schema!(@kinds $schema $(, $base)?)
+                fn schema() -> &'static $crate::plumbing::SchemaDef {
+                    static SCHEMA: ::std::sync::OnceLock<$crate::plumbing::SchemaDef> = ::std::sync::OnceLock::new();
+                    SCHEMA.get_or_init(|| {
+                        let base = ::std::option::Option::None $(.or(::std::option::Option::Some(<$base as $crate::Schema>::def())))?;
+                        let own = [$(#[cfg($cfg)] <$kind as $crate::Kind<$schema>>::object_type().kind()),*];
+                        $crate::plumbing::SchemaDef::of::<$schema>(base, &own)
+                    })
                 }
 
                 fn visit_types(_visitor: &mut impl $crate::__private::TypeVisitor) {
                     $(<<$base as $crate::Schema>::Any as $crate::plumbing::AnyObject<$base>>::visit_types(_visitor);)?
                     $(#[cfg($cfg)] <$kind as $crate::Object>::visit_type(_visitor);)*
                 }
-
-                $(fn is_retired_by_base(table: &str) -> bool {
-                    $crate::__private::inheritance::is_retired::<$base>(table)
-                })?
             }
-
-            $crate::schema!(@inherited_kinds $schema $(, $base)?);
 
             $(
                 #[cfg($cfg)]
@@ -220,13 +232,11 @@ macro_rules! schema {
                 impl $crate::Kind<$schema> for $kind {
                     const ORDINAL: usize = __INHERITED + __Ordinal::$name as usize;
 
-                    fn wrap(object: ::std::sync::Arc<Self>) -> $any {
-                        $any::$name(object)
-                    }
-
-                    #[allow(irrefutable_let_patterns)]
-                    fn unwrap(object: &$any) -> Option<&::std::sync::Arc<Self>> {
-                        if let $any::$name(object) = object { Some(object) } else { None }
+                    // In a constant, every crate that uses the table would compile its functions again.
+                    #[inline]
+                    fn object_type() -> &'static $crate::__private::ObjectType {
+                        static TYPE: $crate::__private::ObjectType = $crate::__private::ObjectType::of::<$schema, $kind>();
+                        &TYPE
                     }
 
                     fn table() -> &'static $crate::plumbing::TableDef<Self> {
@@ -237,19 +247,6 @@ macro_rules! schema {
 
                 #[cfg($cfg)]
                 impl<__S> $crate::__private::inheritance::Lists<$kind, __S> for $schema {}
-
-                #[cfg($cfg)]
-                impl<__S: $crate::__private::inheritance::Extended> $crate::__private::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize + 1 }>
-                    for $schema
-                where
-                    Self: $crate::__private::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize }>,
-                    $kind: $crate::Kind<__S>,
-                {
-                    fn push(kinds: &mut ::std::vec::Vec<$crate::plumbing::KindDef<__S>>) {
-                        <Self as $crate::__private::inheritance::FirstKinds<__S, { __INHERITED + __Ordinal::$name as usize }>>::push(kinds);
-                        kinds.push($crate::__private::inheritance::inherited::<__S, $kind>());
-                    }
-                }
             )*
         };
     };
@@ -260,67 +257,13 @@ macro_rules! schema {
     (@rules $schema:ident, $kind:ty,) => { impl $crate::Rules<$schema> for $kind {} };
     (@rules $schema:ident, $kind:ty, rules) => {};
 
-    (@kinds $schema:ident) => { __OWN };
-    (@kinds $schema:ident, $base:ty) => {{
-        static KINDS: ::std::sync::OnceLock<::std::vec::Vec<$crate::plumbing::KindDef<$schema>>> = ::std::sync::OnceLock::new();
-        KINDS.get_or_init(|| $crate::__private::inheritance::kinds::<$schema, __INHERITED>(__OWN))
-    }};
-
-    (@inherited_kinds $schema:ident) => {
-        impl<__S: $crate::Schema> $crate::__private::inheritance::FirstKinds<__S, 0> for $schema {
-            fn push(_: &mut ::std::vec::Vec<$crate::plumbing::KindDef<__S>>) {}
-        }
-    };
-    (@inherited_kinds $schema:ident, $base:ty) => {
-        impl<__S: $crate::Schema> $crate::__private::inheritance::FirstKinds<__S, __INHERITED> for $schema
-        where
-            $base: $crate::__private::inheritance::FirstKinds<__S, __INHERITED>,
-        {
-            fn push(kinds: &mut ::std::vec::Vec<$crate::plumbing::KindDef<__S>>) {
-                <$base as $crate::__private::inheritance::FirstKinds<__S, __INHERITED>>::push(kinds);
-            }
-        }
-    };
-
-    (@encoding $base:ty) => {
+    (@inherited_items $base:ty) => {
         const NUMBERED_TABLES: &'static [&'static str] = <$base as $crate::Schema>::NUMBERED_TABLES;
         const DIGEST_ORDER: &'static [&'static str] = <$base as $crate::Schema>::DIGEST_ORDER;
-
-        fn encode_changes(changes: &[$crate::Event<Self>], out: &mut ::std::vec::Vec<u8>) {
-            $crate::__private::inheritance::encode_changes(changes, out);
-        }
-
-        fn encoded_change_len(change: &$crate::Event<Self>) -> usize {
-            $crate::__private::inheritance::encoded_change_len(change)
-        }
-
-        fn decode_changes(bytes: &[u8]) -> ::std::result::Result<::std::vec::Vec<$crate::Event<Self>>, $crate::DecodeError> {
-            $crate::__private::inheritance::decode_changes(bytes)
-        }
-
-        fn write_record(object: &Self::Any, out: &mut ::std::vec::Vec<u8>) {
-            $crate::__private::inheritance::write_record::<Self>(object, out);
-        }
-
-        fn read_record(body: &mut &[u8]) -> ::std::result::Result<Option<Self::Any>, $crate::DecodeError> {
-            $crate::__private::inheritance::read_record::<Self>(body)
-        }
+        const FRAMING: ::std::option::Option<&'static dyn $crate::plumbing::Framing> = <$base as $crate::Schema>::FRAMING;
     };
 
     (@extends $schema:ident, $base:ty) => {
-        impl $crate::__private::inheritance::Extended for $schema {
-            type Base = $base;
-
-            fn wrap(object: <$base as $crate::Schema>::Any) -> __AnyObject {
-                __AnyObject::Base(object)
-            }
-
-            #[allow(irrefutable_let_patterns)]
-            fn unwrap(object: &__AnyObject) -> Option<&<$base as $crate::Schema>::Any> {
-                if let __AnyObject::Base(object) = object { Some(object) } else { None }
-            }
-        }
-
         // The two bounds agree. This crate can rule out the first for its own tables, and the crate of `__S` the second for its tables.
         impl<__O, __S> $crate::__private::inheritance::Lists<__O, __S> for $schema
         where
@@ -334,12 +277,8 @@ macro_rules! schema {
         {
             const ORDINAL: usize = <__O as $crate::Kind<$base>>::ORDINAL;
 
-            fn wrap(object: ::std::sync::Arc<__O>) -> __AnyObject {
-                __AnyObject::Base(<__O as $crate::Kind<$base>>::wrap(object))
-            }
-
-            fn unwrap(object: &__AnyObject) -> Option<&::std::sync::Arc<__O>> {
-                <__O as $crate::Kind<$base>>::unwrap(<$schema as $crate::__private::inheritance::Extended>::unwrap(object)?)
+            fn object_type() -> &'static $crate::__private::ObjectType {
+                <__O as $crate::Kind<$base>>::object_type()
             }
 
             fn table() -> &'static $crate::plumbing::TableDef<__O> {
@@ -351,14 +290,6 @@ macro_rules! schema {
         where
             Self: $crate::__private::inheritance::Extends<$base, __B>,
         {
-            fn wrap(object: __B::Any) -> __AnyObject {
-                __AnyObject::Base(<Self as $crate::__private::inheritance::Extends<$base, __B>>::wrap(object))
-            }
-
-            fn unwrap(object: &__AnyObject) -> Option<&__B::Any> {
-                let object = <$schema as $crate::__private::inheritance::Extended>::unwrap(object)?;
-                <Self as $crate::__private::inheritance::Extends<$base, __B>>::unwrap(object)
-            }
         }
     };
 }

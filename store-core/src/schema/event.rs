@@ -1,28 +1,29 @@
 //! Events: changes of single objects.
 
-use std::fmt;
 use std::sync::Arc;
 
+use crate::object::Object;
 use crate::object::topic::{Topic, index_of};
-use crate::schema::kind::Kind;
-use crate::schema::{AnyObject, Schema};
+use crate::schema::dyn_object::DynObject;
+use crate::schema::framing::Action;
 
 /// A change of one object of any kind.
 ///
 /// Transactions record events, the log replicates them, and watchers receive them. Events share their objects; nothing is
-/// copied.
-pub enum Event<S: Schema> {
+/// copied. [`Event::of`] returns the change with the type of its object.
+#[derive(Clone, Debug)]
+pub enum Event {
     /// The object was created.
-    Created(S::Any),
+    Created(DynObject),
     /// The object was replaced.
     Updated {
         /// The previous object. `None` only if the event was read back from a log that does not store it.
-        old: Option<S::Any>,
+        old: Option<DynObject>,
         /// The new object.
-        new: S::Any,
+        new: DynObject,
     },
     /// The object was deleted. This is its last state.
-    Deleted(S::Any),
+    Deleted(DynObject),
 }
 
 /// A change of one object of kind `O`.
@@ -41,10 +42,10 @@ pub enum Change<'a, O> {
     Deleted(&'a Arc<O>),
 }
 
-impl<S: Schema> Event<S> {
+impl Event {
     /// Returns the object: its new state, or its last one if it was deleted.
     #[must_use]
-    pub const fn object(&self) -> &S::Any {
+    pub const fn object(&self) -> &DynObject {
         match self {
             Self::Created(object) | Self::Updated { new: object, .. } | Self::Deleted(object) => {
                 object
@@ -54,7 +55,7 @@ impl<S: Schema> Event<S> {
 
     /// Returns the object before an update, if known.
     #[must_use]
-    pub const fn old(&self) -> Option<&S::Any> {
+    pub const fn old(&self) -> Option<&DynObject> {
         match self {
             Self::Updated { old, .. } => old.as_ref(),
             Self::Created(_) | Self::Deleted(_) => None,
@@ -62,7 +63,7 @@ impl<S: Schema> Event<S> {
     }
 
     /// Returns the object that the change puts into its table.
-    pub(crate) const fn added(&self) -> Option<&S::Any> {
+    pub(crate) const fn added(&self) -> Option<&DynObject> {
         match self {
             Self::Created(new) | Self::Updated { new, .. } => Some(new),
             Self::Deleted(_) => None,
@@ -70,7 +71,7 @@ impl<S: Schema> Event<S> {
     }
 
     /// Returns the object that the change takes out of its table, if known.
-    pub(crate) const fn removed(&self) -> Option<&S::Any> {
+    pub(crate) const fn removed(&self) -> Option<&DynObject> {
         match self {
             Self::Deleted(old) => Some(old),
             Self::Created(_) | Self::Updated { .. } => self.old(),
@@ -79,84 +80,56 @@ impl<S: Schema> Event<S> {
 
     /// Returns the typed change, if the object is of kind `O`.
     #[must_use]
-    pub fn of<O: Kind<S>>(&self) -> Option<Change<'_, O>> {
+    pub fn of<O: Object>(&self) -> Option<Change<'_, O>> {
+        let object = self.object().of()?;
         Some(match self {
-            Self::Created(object) => Change::Created(O::unwrap(object)?),
-            Self::Updated { old, new } => Change::Updated {
-                old: old.as_ref().and_then(O::unwrap),
-                new: O::unwrap(new)?,
+            Self::Created(_) => Change::Created(object),
+            Self::Updated { old, .. } => Change::Updated {
+                old: old.as_ref().and_then(DynObject::of),
+                new: object,
             },
-            Self::Deleted(object) => Change::Deleted(O::unwrap(object)?),
+            Self::Deleted(_) => Change::Deleted(object),
         })
     }
 
-    /// Returns the same change in another schema. `None` if that schema lacks the object's table.
-    pub(crate) fn map<T: Schema>(
-        &self,
-        convert: impl Fn(&S::Any) -> Option<T::Any>,
-    ) -> Option<Event<T>> {
-        Some(match self {
-            Self::Created(object) => Event::Created(convert(object)?),
-            Self::Updated { old, new } => Event::Updated {
-                new: convert(new)?,
-                old: old.as_ref().and_then(convert),
+    /// Returns a change as the log has it: an update lacks its old object.
+    pub(crate) const fn new(action: Action, object: DynObject) -> Self {
+        match action {
+            Action::Create => Self::Created(object),
+            Action::Update => Self::Updated {
+                old: None,
+                new: object,
             },
-            Self::Deleted(object) => Event::Deleted(convert(object)?),
-        })
-    }
-
-    /// Returns the same change in a schema that extends this one.
-    pub(crate) fn wrapped<T: Schema>(self, wrap: impl Fn(S::Any) -> T::Any) -> Event<T> {
-        match self {
-            Self::Created(object) => Event::Created(wrap(object)),
-            Self::Updated { old, new } => Event::Updated {
-                new: wrap(new),
-                old: old.map(wrap),
-            },
-            Self::Deleted(object) => Event::Deleted(wrap(object)),
+            Action::Delete => Self::Deleted(object),
         }
     }
 
-    pub(crate) fn ordinal(&self) -> usize {
+    pub(crate) const fn action(&self) -> Action {
+        match self {
+            Self::Created(_) => Action::Create,
+            Self::Updated { .. } => Action::Update,
+            Self::Deleted(_) => Action::Delete,
+        }
+    }
+
+    pub(crate) const fn ordinal(&self) -> usize {
         self.object().ordinal()
     }
 }
 
-impl<S: Schema> watch_queue::Topics for Event<S> {
+impl watch_queue::Topics for Event {
     type Topic = Topic;
 
     fn topics(&self, visit: &mut dyn FnMut(Topic)) {
         visit(Topic::table(self.ordinal()));
     }
 
+    /// Visits every key that the object has or had in an index.
     fn keys_in(&self, dimension: usize, visit: &mut dyn FnMut(&[u8])) {
-        (S::kinds()[self.ordinal()].event_keys)(self, index_of(dimension), visit);
-    }
-}
-
-impl<S: Schema> Clone for Event<S> {
-    fn clone(&self) -> Self {
-        match self {
-            Self::Created(object) => Self::Created(object.clone()),
-            Self::Updated { old, new } => Self::Updated {
-                old: old.clone(),
-                new: new.clone(),
-            },
-            Self::Deleted(object) => Self::Deleted(object.clone()),
-        }
-    }
-}
-
-impl<S: Schema> fmt::Debug for Event<S> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Created(object) => f.debug_tuple("Created").field(object).finish(),
-            Self::Updated { old, new } => f
-                .debug_struct("Updated")
-                .field("old", old)
-                .field("new", new)
-                .finish(),
-            Self::Deleted(object) => f.debug_tuple("Deleted").field(object).finish(),
+        let object = self.object();
+        match index_of(dimension) {
+            None => visit(object.erased().encoded_key().as_slice()),
+            Some(index) => (object.kind().index_keys)(index, object, self.old(), visit),
         }
     }
 }

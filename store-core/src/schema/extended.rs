@@ -1,27 +1,12 @@
 //! How the tables of a base become tables of a schema that extends it.
 //!
-//! Invariant: a table has the same ordinal, indexes and rules in every extension as in the schema that lists it.
-
-use std::sync::Arc;
+//! Invariant: a table has the same ordinal, indexes, rules and framing in every extension as in the schema that lists it.
 
 use crate::engine::TableDef;
 use crate::object::Object;
-use crate::object::error::RuleError;
-use crate::schema::kind::{Checked, Kind, KindDef};
-use crate::schema::tables::Tables;
-use crate::schema::{Schema, kind_of};
-
-/// A schema that extends another one.
-pub trait Extended: Schema {
-    /// The schema that it extends.
-    type Base: Schema;
-
-    /// Wraps an object of the base.
-    fn wrap(object: <Self::Base as Schema>::Any) -> Self::Any;
-
-    /// Returns the object, if its table belongs to the base.
-    fn unwrap(object: &Self::Any) -> Option<&<Self::Base as Schema>::Any>;
-}
+use crate::schema::Schema;
+use crate::schema::kind::Kind;
+use crate::schema::kind_def::ObjectType;
 
 /// The type that implements relations between schemas.
 ///
@@ -38,25 +23,16 @@ pub trait Lists<O, S> {}
 
 /// The extension `S` has the table `O` from its base.
 ///
-/// It repeats the items of [`Kind`]. If `Kind` asked `S::Base` for them, a table that no schema lists would make the compiler recurse.
+/// It repeats the items of [`Kind`]. If `Kind` asked the base of `S` for them, a table that no schema lists would make the compiler recurse.
 pub trait Inherits<S: Schema, O: Object> {
     /// Implements [`Kind::ORDINAL`].
     const ORDINAL: usize;
 
-    /// Implements [`Kind::wrap`].
-    fn wrap(object: Arc<O>) -> S::Any;
-
-    /// Implements [`Kind::unwrap`].
-    fn unwrap(object: &S::Any) -> Option<&Arc<O>>;
+    /// Implements [`Kind::object_type`].
+    fn object_type() -> &'static ObjectType;
 
     /// Implements [`Kind::table`].
     fn table() -> &'static TableDef<O>;
-}
-
-/// The first `N` kinds of the implementing schema, as kinds of the extension `S`.
-pub trait FirstKinds<S: Schema, const N: usize> {
-    /// Appends them in order.
-    fn push(kinds: &mut Vec<KindDef<S>>);
 }
 
 #[diagnostic::do_not_recommend]
@@ -66,12 +42,8 @@ where
 {
     const ORDINAL: usize = <Schemas as Inherits<S, O>>::ORDINAL;
 
-    fn wrap(object: Arc<Self>) -> S::Any {
-        <Schemas as Inherits<S, O>>::wrap(object)
-    }
-
-    fn unwrap(object: &S::Any) -> Option<&Arc<Self>> {
-        <Schemas as Inherits<S, O>>::unwrap(object)
+    fn object_type() -> &'static ObjectType {
+        <Schemas as Inherits<S, O>>::object_type()
     }
 
     fn table() -> &'static TableDef<Self> {
@@ -87,31 +59,4 @@ pub const fn may_list<O: Object>(schema: &str) -> bool {
         Some(only) => only.eq_ignore_ascii_case(schema),
         None => true,
     }
-}
-
-/// Returns all kinds of an extension whose base has `N`.
-#[must_use]
-pub fn kinds<S, const N: usize>(own: &[KindDef<S>]) -> Vec<KindDef<S>>
-where
-    S: Extended<Base: FirstKinds<S, N>>,
-{
-    let mut kinds = Vec::new();
-    S::Base::push(&mut kinds);
-    kinds.extend_from_slice(own);
-    kinds
-}
-
-/// Returns the operations for an inherited kind. The base checks its rules.
-#[must_use]
-pub const fn inherited<S: Extended, O: Kind<S>>() -> KindDef<S> {
-    KindDef::with_rules::<O>(check_rules_of_base::<S>)
-}
-
-fn check_rules_of_base<S: Extended>(
-    change: &Checked<'_, S::Any>,
-    tables: &Tables<S>,
-) -> Result<(), RuleError> {
-    let change = change.map(|object| S::unwrap(object).expect("the base has this kind"));
-    let (Checked::Create(object) | Checked::Update(object) | Checked::Delete(object)) = change;
-    (kind_of::<S::Base>(object).check_rules)(&change, &tables.seen_by_base())
 }

@@ -3,8 +3,10 @@
 use std::iter::Sum;
 use std::ops::{Add, Sub};
 
+use crate::schema::codec::change_len;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
-use crate::schema::{Schema, kind_of};
+use crate::schema::kind_def::KindDef;
 
 /// A change of the size, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,12 +18,16 @@ pub(crate) struct Growth {
 
 impl Growth {
     /// Returns the size of an object in the log, which is within a few bytes of its size in a checkpoint.
-    pub(crate) fn of<S: Schema>(object: S::Any) -> Self {
-        let is_outside = kind_of::<S>(&object).is_outside_quota;
-        let all = (S::encoded_change_len(&Event::Created(object)) as u64).cast_signed();
+    pub(crate) fn of(object: &DynObject) -> Self {
+        Self::of_body(object.kind(), object.body_len())
+    }
+
+    /// Like [`Growth::of`], for an object whose encoding has this size.
+    pub(crate) fn of_body(kind: &KindDef, body_len: usize) -> Self {
+        let all = (change_len(kind, kind.format, body_len) as u64).cast_signed();
         Self {
             all,
-            in_quota: if is_outside { 0 } else { all },
+            in_quota: if kind.is_outside_quota { 0 } else { all },
         }
     }
 
@@ -31,23 +37,14 @@ impl Growth {
     }
 
     /// Returns the size of the objects that changes add.
-    pub(crate) fn added<S: Schema>(changes: &[Event<S>]) -> Self {
-        Self::of_all(changes, Event::added)
+    pub(crate) fn added(changes: &[Event]) -> Self {
+        changes.iter().filter_map(Event::added).map(Self::of).sum()
     }
 
     /// Returns the size of the objects that changes remove. Updates must have their old objects.
-    pub(crate) fn removed<S: Schema>(changes: &[Event<S>]) -> Self {
-        Self::of_all(changes, Event::removed)
-    }
-
-    fn of_all<S: Schema>(changes: &[Event<S>], object: fn(&Event<S>) -> Option<&S::Any>) -> Self {
-        let mut sum = Self::default();
-        for change in changes {
-            if let Some(object) = object(change) {
-                sum = sum + Self::of::<S>(object.clone());
-            }
-        }
-        sum
+    pub(crate) fn removed(changes: &[Event]) -> Self {
+        let removed = changes.iter().filter_map(Event::removed);
+        removed.map(Self::of).sum()
     }
 }
 

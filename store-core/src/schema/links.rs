@@ -1,17 +1,15 @@
 //! The references between the tables of a schema: whether their targets exist, and which objects refer to a target.
-//!
-//! Tables are known only by their ordinals here. So the links of an extension also work on the tables that it lends to its base.
 
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use crate::object::key::KeyBuf;
-use crate::object::reference::{Reference, ReferenceError, References};
-use crate::object::{Object, key_text};
-use crate::schema::Schema;
-use crate::schema::kind::Kind;
+use crate::engine::Share;
+use crate::object::erased::Erased;
+use crate::object::reference::{Reference, ReferenceError};
+use crate::schema::dyn_object::DynObject;
+use crate::schema::kind_def::KindDef;
 use crate::schema::row::{ObjectId, Row};
 use crate::schema::tables::Tables;
 
@@ -23,9 +21,11 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    fn resolve<S: Schema>(from: usize, reference: Reference) -> Result<Self, String> {
-        let mut kinds = S::kinds().iter();
-        match kinds.position(|kind| (kind.type_id)() == reference.target) {
+    fn resolve(kinds: &[&KindDef], from: usize, reference: Reference) -> Result<Self, String> {
+        match kinds
+            .iter()
+            .position(|kind| kind.type_id == reference.target)
+        {
             Some(to) => Ok(Self {
                 reference,
                 from,
@@ -39,20 +39,18 @@ impl Link {
     }
 
     /// Returns an error for each target that an object lacks, unless its previous state has lacked it, too.
-    fn missing<S: Schema, O: Object>(
+    fn missing(
         &self,
-        tables: &Tables<S>,
-        object: &O,
-        old: Option<&O>,
+        tables: &Tables,
+        object: &dyn Erased,
+        old: Option<&dyn Any>,
     ) -> impl Iterator<Item = ReferenceError> {
         let targets = tables.any(self.to);
-        let is_own =
-            |key: &[u8]| self.from == self.to && KeyBuf::of(object.key()).as_slice() == key;
+        let is_own = |key: &[u8]| self.from == self.to && object.encoded_key().as_slice() == key;
         let exists = |key: &[u8]| targets.slot(key).is_some() || is_own(key);
-        let old = old.map(|old| old as &dyn Any);
         let keys = (self.reference.missing_keys)(object, old, &exists);
         keys.into_iter()
-            .map(|target| self.reference.missing(key_text(object.key()), target))
+            .map(|target| self.reference.missing(object.key_text(), target))
     }
 
     pub(super) const fn cascades(&self) -> bool {
@@ -60,9 +58,9 @@ impl Link {
     }
 
     /// Visits the objects that refer to a target, until `visit` returns false.
-    pub(super) fn visit_referrers<S>(
+    pub(super) fn visit_referrers(
         &self,
-        tables: &Tables<S>,
+        tables: &Tables,
         target: Row,
         mut visit: impl FnMut(Row) -> bool,
     ) {
@@ -95,12 +93,12 @@ impl Edge {
         Self { link, from, to }
     }
 
-    pub(crate) fn in_use<S>(&self, tables: &Tables<S>) -> ReferenceError {
+    pub(crate) fn in_use(&self, tables: &Tables) -> ReferenceError {
         let (key, target) = (text(tables, self.from), text(tables, self.to));
         self.link.reference.in_use(key, target)
     }
 
-    pub(crate) fn too_large<S>(&self, tables: &Tables<S>) -> ReferenceError {
+    pub(crate) fn too_large(&self, tables: &Tables) -> ReferenceError {
         let (key, target) = (text(tables, self.from), text(tables, self.to));
         self.link.reference.too_large(key, target)
     }
@@ -111,14 +109,14 @@ impl Links {
     ///
     /// # Errors
     /// If the schema does not have a target.
-    pub(crate) fn of<S: Schema>() -> Result<Option<Self>, String> {
+    pub(super) fn of(kinds: &[&KindDef]) -> Result<Option<Self>, String> {
         let mut links = Vec::new();
-        for (from, kind) in S::kinds().iter().enumerate() {
+        for (from, kind) in kinds.iter().enumerate() {
             for reference in (kind.references)() {
-                links.push(Link::resolve::<S>(from, reference)?);
+                links.push(Link::resolve(kinds, from, reference)?);
             }
         }
-        Ok(Self::between(S::kinds().len(), links))
+        Ok(Self::between(kinds.len(), links))
     }
 
     fn between(tables: usize, links: Vec<Link>) -> Option<Self> {
@@ -138,15 +136,32 @@ impl Links {
     }
 
     /// Checks that the targets exist that an object has gained since its previous state.
-    pub(crate) fn check_targets<S: Schema, O: Kind<S>>(
+    pub(crate) fn check_targets(
         &self,
-        tables: &Tables<S>,
-        object: &O,
-        old: Option<&O>,
+        tables: &Tables,
+        object: &DynObject,
+        old: Option<&DynObject>,
     ) -> Result<(), ReferenceError> {
-        let mut links = self.outgoing[O::ORDINAL].iter();
-        let missing = links.find_map(|link| link.missing(tables, object, old).next());
+        let old = old.map(DynObject::as_any);
+        let mut links = self.outgoing[object.ordinal()].iter();
+        let missing = links.find_map(|link| link.missing(tables, object.erased(), old).next());
         missing.map_or(Ok(()), Err)
+    }
+
+    /// Returns each object of a table with an error for each target that it lacks.
+    pub(crate) fn dangling(
+        &self,
+        tables: &Tables,
+        ordinal: usize,
+    ) -> Vec<(DynObject, ReferenceError)> {
+        let mut dangling = Vec::new();
+        tables.any(ordinal).scan(Share::ALL, &mut |object| {
+            for link in &self.outgoing[ordinal] {
+                let errors = link.missing(tables, object.erased(), None);
+                dangling.extend(errors.map(|error| (object.clone(), error)));
+            }
+        });
+        dangling
     }
 
     /// Returns the links through which others can refer to an object.
@@ -155,10 +170,10 @@ impl Links {
     }
 
     /// Returns the targets of an object, and whether each reference cascades.
-    pub(crate) fn targets<S: Schema, O: Kind<S>>(&self, object: &O) -> Vec<(ObjectId, bool)> {
+    pub(crate) fn targets(&self, object: &DynObject) -> Vec<(ObjectId, bool)> {
         let targets = RefCell::new(Vec::new());
-        for link in &self.outgoing[O::ORDINAL] {
-            (link.reference.missing_keys)(object, None, &|key| {
+        for link in &self.outgoing[object.ordinal()] {
+            (link.reference.missing_keys)(object.as_any(), None, &|key| {
                 let target = ObjectId(link.to, key.into());
                 targets.borrow_mut().push((target, link.cascades()));
                 true
@@ -168,7 +183,7 @@ impl Links {
     }
 
     /// Whether an object outside of a group refers to one within it.
-    pub(crate) fn has_other_referrers<S>(&self, tables: &Tables<S>, group: &[Row]) -> bool {
+    pub(crate) fn has_other_referrers(&self, tables: &Tables, group: &[Row]) -> bool {
         let (members, mut is_closed) = (group.iter().collect::<HashSet<_>>(), true);
         for target in group {
             for link in self.to(*target) {
@@ -182,29 +197,6 @@ impl Links {
     }
 }
 
-fn text<S>(tables: &Tables<S>, row: Row) -> String {
+fn text(tables: &Tables, row: Row) -> String {
     tables.any(row.ordinal).key_text(row.slot)
-}
-
-/// Returns an object and an error for each reference whose target does not exist.
-pub(crate) fn dangling<'a, S: Schema, O: Object>(
-    tables: &Tables<S>,
-    ordinal: usize,
-    objects: impl Iterator<Item = &'a Arc<O>>,
-) -> Vec<(Arc<O>, ReferenceError)> {
-    let resolve = |reference| {
-        Link::resolve::<S>(ordinal, reference).expect("the store has checked its schema")
-    };
-    let links: Vec<_> = References::<O>::declared()
-        .into_iter()
-        .map(resolve)
-        .collect();
-    let mut dangling = Vec::new();
-    for object in objects {
-        let errors = links
-            .iter()
-            .flat_map(|link| link.missing(tables, &**object, None));
-        dangling.extend(errors.map(|error| (Arc::clone(object), error)));
-    }
-    dangling
 }

@@ -1,43 +1,51 @@
 //! Schemas: the object kinds of a store.
 //!
-//! A schema lists its kinds, and defines how their changes are encoded. A kind names its schema. So the traits and types of these modules
-//! refer to each other; nothing here knows transactions or snapshots.
+//! Only the handles that a program holds name a schema or the type of an object. Everything behind them is compiled once, in this crate:
+//!
+//! | a program has | the store works with | which is |
+//! |---|---|---|
+//! | a [`Schema`] | [`SchemaDef`] | a list of kinds |
+//! | a [`Kind`](kind::Kind) | [`KindDef`](kind_def::KindDef) | the constants of a table, and its functions |
+//! | `Arc<Job>` | [`DynObject`] | that `Arc`, and its kind |
+//! | `Table<Job>` | `dyn` [`AnyTable`](tables::AnyTable) | the methods of that table |
+//!
+//! Nothing here knows transactions or snapshots.
 
 pub(crate) mod cascade;
 pub(crate) mod changes;
 pub(crate) mod codec;
 mod declaration;
+pub(crate) mod def;
 pub(crate) mod deletion_plan;
+mod difference;
+pub(crate) mod dyn_object;
 pub(crate) mod event;
 pub(crate) mod extended;
-pub(crate) mod extended_codec;
+pub(crate) mod framing;
 pub(crate) mod growth;
 pub(crate) mod kind;
+pub(crate) mod kind_def;
 pub(crate) mod links;
+pub(crate) mod logged;
 pub(crate) mod originals;
 pub(crate) mod read_back;
+pub(crate) mod records;
 pub(crate) mod row;
 mod shared_list;
 pub(crate) mod tables;
 pub mod targets;
-mod unapplied;
+pub(crate) mod unapplied;
 
-use std::cell::Cell;
 use std::fmt;
 
-use proposer::DecodeError;
-
 use crate::object::TypeVisitor;
-use crate::schema::event::Event;
-use crate::schema::kind::KindDef;
-use crate::schema::links::Links;
+use crate::schema::def::SchemaDef;
+use crate::schema::dyn_object::DynObject;
+use crate::schema::framing::Framing;
 
-/// The object kinds of a store.
-///
-/// The [`schema!`](crate::schema!) macro implements this trait for a list of kinds. The methods define the encoding of changes in the
-/// log, and of objects in checkpoints. Their default implementations work for every schema.
+/// The object kinds of a store. The [`schema!`](crate::schema!) macro implements this trait for a list of kinds.
 pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
-    /// An object of any kind.
+    /// An enum with one variant for each kind.
     type Any: AnyObject<Self>;
 
     /// The names of the tables, in the order in which release 0.1.0 numbered them. Only needed to read a log or checkpoint of
@@ -55,162 +63,39 @@ pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
     /// Digests identify these tables by their places in this list, and depend on the order of their fields.
     const DIGEST_ORDER: &'static [&'static str] = &[];
 
-    /// Returns the kinds, in the order in which checkpoints contain their tables.
-    #[must_use]
-    fn kinds() -> &'static [KindDef<Self>] {
-        Self::Any::kinds()
-    }
-
-    /// Appends the encoded changes of a transaction, for the log.
-    fn encode_changes(changes: &[Event<Self>], out: &mut Vec<u8>) {
-        codec::encode_changes(changes, out);
-    }
-
-    /// Returns the number of bytes that [`Schema::encode_changes`] appends for each change.
-    #[must_use]
-    fn encoded_change_len(change: &Event<Self>) -> usize {
-        codec::change_len(change)
-    }
-
-    /// Decodes the changes of a transaction. Updates do not contain the old object.
+    /// The frame around each encoded object in the log and in checkpoints. Set it only to match the format of another system.
     ///
-    /// # Errors
-    /// If the bytes are not encoded changes.
-    fn decode_changes(bytes: &[u8]) -> Result<Vec<Event<Self>>, DecodeError> {
-        codec::decode_changes(bytes)
-    }
+    /// The store's own frame, the default, has the name of the table and the [format](crate::Encoding::FORMAT) of the object.
+    const FRAMING: Option<&'static dyn Framing> = None;
 
-    /// Appends the record of an object to the body of a checkpoint.
-    fn write_record(object: &Self::Any, out: &mut Vec<u8>) {
-        codec::write_record::<Self>(object, out);
-    }
-
-    /// Reads the next record from the body of a checkpoint, and advances `body`. Returns `None` if the object belongs to a table
-    /// in [`RETIRED_TABLES`](Schema::RETIRED_TABLES).
-    ///
-    /// # Errors
-    /// If `body` does not begin with a record.
-    fn read_record(body: &mut &[u8]) -> Result<Option<Self::Any>, DecodeError> {
-        codec::read_record::<Self>(body)
+    /// Returns the schema as a value: its kinds, and how to read their records.
+    #[must_use]
+    fn def() -> &'static SchemaDef {
+        Self::Any::schema()
     }
 }
 
-/// An object of any kind of a schema: an enum with one variant per kind.
-pub trait AnyObject<S: Schema>: Clone + fmt::Debug + Send + Sync + 'static {
-    /// The number of kinds. Only a schema that others extend needs it.
-    const KINDS: usize = 0;
+/// An object of any kind of a schema, as an enum with one variant for each kind. [`schema!`](crate::schema!) implements this trait.
+pub trait AnyObject<S: Schema>:
+    Clone + fmt::Debug + Into<DynObject> + Send + Sync + 'static
+{
+    /// The number of kinds.
+    #[doc(hidden)]
+    const KINDS: usize;
 
-    /// Returns the position of the object's kind in [`AnyObject::kinds`].
-    fn ordinal(&self) -> usize;
+    /// The number of schemas that this one extends, directly or through others.
+    #[doc(hidden)]
+    const BASES: u8;
 
-    /// Returns the kinds.
-    fn kinds() -> &'static [KindDef<S>];
+    /// Implements [`DynObject::to_any`].
+    #[doc(hidden)]
+    fn of(object: &DynObject) -> Option<Self>;
+
+    /// Implements [`Schema::def`].
+    #[doc(hidden)]
+    fn schema() -> &'static SchemaDef;
 
     /// For `store-cli`: visits the types of the kinds, in order.
     #[doc(hidden)]
-    fn visit_types(visitor: &mut impl TypeVisitor) {
-        let _ = visitor;
-    }
-
-    /// Whether the schema extends one that has retired this table.
-    #[must_use]
-    fn is_retired_by_base(table: &str) -> bool {
-        let _ = table;
-        false
-    }
-}
-
-/// Whether a table is in [`Schema::RETIRED_TABLES`] of the schema, or of one of its bases.
-#[must_use]
-pub fn is_retired<S: Schema>(table: &str) -> bool {
-    S::RETIRED_TABLES.contains(&table) || S::Any::is_retired_by_base(table)
-}
-
-/// Checks that the names of tables, and of the indexes of each table, are unique and valid, and that each reference has its target.
-pub(crate) fn check<S: Schema>() -> Result<(), String> {
-    let kinds = S::kinds();
-    for (place, kind) in kinds.iter().enumerate() {
-        let table = kind.table();
-        if let Some(first) = kinds[..place].iter().find(|other| other.table() == table) {
-            return Err(format!(
-                "two kinds have the table name `{table}`: {} and {}; give the second another name",
-                (first.type_name)(),
-                (kind.type_name)()
-            ));
-        }
-        if table.len() > TABLE_NAME_BYTES_MAX {
-            return Err(format!(
-                "the table name `{table}` has {} bytes; the maximum is {TABLE_NAME_BYTES_MAX}",
-                table.len()
-            ));
-        }
-        if is_retired::<S>(table) {
-            return Err(format!(
-                "the table `{table}` is in use, and in `Schema::RETIRED_TABLES`"
-            ));
-        }
-        (kind.check_indexes)()?;
-    }
-    Links::of::<S>().map(drop)
-}
-
-/// Maximum size of a table name in bytes. Its length is stored in one byte.
-const TABLE_NAME_BYTES_MAX: usize = 255;
-
-/// Lists the tables with their formats. Each has the format as four bytes, little-endian, the length of its name, and its name.
-pub(crate) fn formats<S: Schema>() -> Vec<u8> {
-    let mut out = Vec::new();
-    for kind in S::kinds() {
-        let name = kind.table().as_bytes();
-        out.extend_from_slice(&kind.format.to_le_bytes());
-        // `check` has refused longer names.
-        out.push(u8::try_from(name.len()).unwrap_or(u8::MAX));
-        out.extend_from_slice(name);
-    }
-    out
-}
-
-/// Checks that this program can read objects of these tables.
-pub(crate) fn check_formats<S: Schema>(mut formats: &[u8]) -> Result<(), DecodeError> {
-    while let Some((format, rest)) = formats.split_first_chunk() {
-        let (len, rest) = rest.split_first().ok_or("a table has no name")?;
-        let (name, rest) = rest
-            .split_at_checked((*len).into())
-            .ok_or("the name of a table is cut off")?;
-        let (format, name) = (u32::from_le_bytes(*format), std::str::from_utf8(name)?);
-        formats = rest;
-        if is_retired::<S>(name) {
-            continue;
-        }
-        match S::kinds().iter().find(|kind| kind.table() == name) {
-            None => return Err(format!("table `{name}` is unknown").into()),
-            Some(kind) if kind.format < format => {
-                return Err(format!(
-                    "table `{name}` has format {format}, but only formats up to {} can be read",
-                    kind.format
-                )
-                .into());
-            }
-            Some(_) => {}
-        }
-    }
-    Ok(())
-}
-
-/// Returns the ordinal of the table with this name.
-pub(crate) fn ordinal_of<S: Schema>(table: &str) -> Option<usize> {
-    thread_local! {
-        /// The last result, of any schema. Consecutive records mostly belong to one table.
-        static LAST: Cell<usize> = const { Cell::new(0) };
-    }
-    let (kinds, is_named) = (S::kinds(), |kind: &KindDef<S>| kind.table() == table);
-    if !kinds.get(LAST.get()).is_some_and(is_named) {
-        LAST.set(kinds.iter().position(is_named)?);
-    }
-    Some(LAST.get())
-}
-
-/// Returns the definition of an object's kind.
-pub(crate) fn kind_of<S: Schema>(object: &S::Any) -> &'static KindDef<S> {
-    &S::kinds()[object.ordinal()]
+    fn visit_types(visitor: &mut impl TypeVisitor);
 }

@@ -13,6 +13,7 @@ use proposer::DecodeError;
 
 use crate::engine::Table;
 use crate::object::Object;
+use crate::object::encoding::Encoding;
 use crate::object::meta::Meta;
 use crate::object::query::Query;
 
@@ -39,7 +40,9 @@ impl Object for Original {
     }
 
     fn set_meta(&mut self, _: Meta) {}
+}
 
+impl Encoding for Original {
     fn encode(&self, _: &mut Vec<u8>) {
         unreachable!("no schema lists this table");
     }

@@ -4,31 +4,24 @@ use std::fmt;
 
 use proposer::Version;
 
+use crate::object::erased::Erased;
 use crate::object::error::{CreateError, DeleteError, UpdateError, WriteError};
-use crate::object::{Object, key_text};
 
 /// Checks that a deletion has found the object that the log has.
 ///
 /// An update has no such check. It shares only the creation time with the old object, and `update_created_at` may change that.
-pub(super) fn check_deleted<O: Object>(logged: &O, stored: &O) -> Result<(), String> {
-    if !O::IS_DERIVED {
-        return Ok(());
-    }
-    let versions = [logged.meta().version, stored.meta().version];
-    check_versions(O::TABLE, &|| key_text(logged.key()), versions)
-}
-
-fn check_versions(
+pub(crate) fn check_deleted(
     table: &str,
-    key: &dyn Fn() -> String,
-    versions: [Version; 2],
+    logged: &dyn Erased,
+    stored: &dyn Erased,
 ) -> Result<(), String> {
+    let versions = [logged.meta().version, stored.meta().version];
     let [expected, found] = versions;
     // A conversion, or an encoding that is written by hand, may drop the version.
     if expected == found || versions.contains(&Version::ZERO) {
         return Ok(());
     }
-    let key = key();
+    let key = logged.key_text();
     let what = format!(
         "the log deletes version {expected} of {table} {key}, but that key has version {found}"
     );
@@ -43,7 +36,7 @@ fn blame_primary_key(error: &dyn fmt::Display, table: &str) -> String {
 }
 
 /// Says why a table refuses something that another table of this name has accepted. `key` is that of the refused object.
-pub(super) fn unapplied(error: &WriteError, key: Option<String>) -> String {
+pub(crate) fn unapplied(error: &WriteError, key: Option<String>) -> String {
     match error {
         WriteError::Create(CreateError::Exists { table, .. })
         | WriteError::Update(UpdateError::NotFound { table, .. })

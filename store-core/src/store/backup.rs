@@ -1,6 +1,7 @@
 //! Saves a backup on a thread of its own: the newest state, encrypted if the log is.
 
 use std::io::{self, Write};
+use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::PathBuf;
 use std::pin::Pin;
@@ -8,17 +9,18 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::{fmt, thread};
 
+use proposer::Key;
 use proposer::internal::backup;
-use proposer::{Key, Proposer};
 
 use crate::object::error::NO_STATE;
 use crate::saved::check::BackupReport;
 use crate::saved::save;
 use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
-use crate::store::Store;
+use crate::schema::def::SchemaDef;
 use crate::store::read::ViewError;
-use crate::view::snapshot::Snapshot;
+use crate::store::{Core, Store};
+use crate::view::snapshot::AnySnapshot;
 use crate::wait::sync::{Mutex, lock};
 use crate::wait::ticket::{Ticket, Verdict};
 
@@ -40,9 +42,12 @@ impl<S: Schema> Store<S> {
     /// For a schedule, end with [`Backup::to_dir`], which keeps the newest backups. [`Store::restore`] puts a backup into a running store.
     pub fn backup(&self) -> Backup<S> {
         Backup {
-            store: self.clone(),
-            key: None,
-            allows_stale: false,
+            request: Request {
+                store: Arc::clone(&self.core),
+                key: None,
+                allows_stale: false,
+            },
+            schema: PhantomData,
         }
     }
 }
@@ -50,7 +55,12 @@ impl<S: Schema> Store<S> {
 /// A backup that is not saved yet. See [`Store::backup`].
 #[must_use = "call `to_file`, `to_dir` or `to_writer` to save it"]
 pub struct Backup<S: Schema> {
-    store: Store<S>,
+    request: Request,
+    schema: PhantomData<fn() -> S>,
+}
+
+struct Request {
+    store: Arc<Core>,
     key: Option<Key>,
     allows_stale: bool,
 }
@@ -60,15 +70,15 @@ impl<S: Schema> Backup<S> {
     ///
     /// Needs the feature `encryption` of `proposer`, which `proposer-raft` enables.
     pub fn key(mut self, key: &Key) -> Self {
-        self.key = Some(key.clone());
+        self.request.key = Some(key.clone());
         self
     }
 
     /// Saves the state that this member has, without asking a leader. That works without a majority, but may lack recent transactions.
     ///
-    /// A member that [has no state](Snapshot::has_state) fails with [`BackupError::NoState`].
+    /// A member that [has no state](crate::Snapshot::has_state) fails with [`BackupError::NoState`].
     pub const fn allow_stale(mut self) -> Self {
-        self.allows_stale = true;
+        self.request.allows_stale = true;
         self
     }
 
@@ -91,18 +101,7 @@ impl<S: Schema> Backup<S> {
     /// yourself, and pass it to [`Backup::to_writer`].
     #[cfg(unix)]
     pub fn to_file(self, path: impl AsRef<std::path::Path>) -> PendingBackup<BackupReport> {
-        let path = path.as_ref().to_owned();
-        self.begin(move |state, keys| {
-            let position_of = |begin: &[u8]| {
-                let with = |key| backup::position(begin, key);
-                with(keys.for_writing()).or_else(|| with(keys.of_log.as_ref()))
-            };
-            let saved = backup::save_as(&path, &position_of, |out| {
-                Ok((state.epoch(), state.version(), write(state, keys, out)?))
-            });
-            let (_, report) = saved.map_err(|source| BackupError::File { path, source })?;
-            Ok(report)
-        })
+        self.request.into_file(path.as_ref().to_owned())
     }
 
     /// Begins to write the backup to a new file in a directory, which it creates if necessary. The result has the file's path. Prefer this
@@ -119,13 +118,7 @@ impl<S: Schema> Backup<S> {
         dir: impl AsRef<std::path::Path>,
         keep: std::num::NonZeroUsize,
     ) -> PendingBackup<(PathBuf, BackupReport)> {
-        let path = dir.as_ref().to_owned();
-        self.begin(move |state, keys| {
-            let saved = backup::save_in(&path, keep, |out| {
-                Ok((state.epoch(), state.version(), write(state, keys, out)?))
-            });
-            saved.map_err(|source| BackupError::File { path, source })
-        })
+        self.request.into_dir(dir.as_ref().to_owned(), keep)
     }
 
     /// Begins to write the backup to a stream. The result contains the stream again.
@@ -135,15 +128,42 @@ impl<S: Schema> Backup<S> {
         self,
         mut out: W,
     ) -> PendingBackup<(W, BackupReport)> {
-        self.begin(move |state, keys| {
-            let report = write(state, keys, &mut out).map_err(BackupError::Io)?;
+        self.request.begin(move |content| {
+            let report = content.write(&mut out).map_err(BackupError::Io)?;
             Ok((out, report))
+        })
+    }
+}
+
+impl Request {
+    #[cfg(unix)]
+    fn into_file(self, path: PathBuf) -> PendingBackup<BackupReport> {
+        self.begin(move |content| {
+            let position_of = |begin: &[u8]| {
+                let with = |key| backup::position(begin, key);
+                with(content.key()).or_else(|| with(content.key_of_log.as_ref()))
+            };
+            let saved = backup::save_as(&path, &position_of, |out| content.write_file(out));
+            let (_, report) = saved.map_err(|source| BackupError::File { path, source })?;
+            Ok(report)
+        })
+    }
+
+    #[cfg(unix)]
+    fn into_dir(
+        self,
+        path: PathBuf,
+        keep: std::num::NonZeroUsize,
+    ) -> PendingBackup<(PathBuf, BackupReport)> {
+        self.begin(move |content| {
+            let saved = backup::save_in(&path, keep, |out| content.write_file(out));
+            saved.map_err(|source| BackupError::File { path, source })
         })
     }
 
     fn begin<T: Send + 'static>(
         self,
-        write: impl FnOnce(&Snapshot<S>, &Keys) -> Result<T, BackupError> + Send + 'static,
+        write: impl FnOnce(&Content) -> Result<T, BackupError> + Send + 'static,
     ) -> PendingBackup<T> {
         let outcome = Arc::new(Outcome {
             result: Mutex::new(None),
@@ -159,16 +179,18 @@ impl<S: Schema> Backup<S> {
             } else {
                 self.store.view_latest().wait()?
             };
-            if !state.has_state() {
+            if !state.has_state {
                 return Err(BackupError::NoState);
             }
-            let keys = Keys {
-                chosen: self.key,
-                of_log: self.store.proposer().key(),
+            let content = Content {
+                schema: self.store.shared.schema,
+                state,
+                chosen_key: self.key,
+                key_of_log: self.store.proposer.key(),
             };
             // A slow stream must not keep the store open.
             drop(self.store);
-            write(&state, &keys)
+            write(&content)
         };
         let of_thread = Arc::clone(&outcome);
         let thread = proposer::internal::threads::builder("backup");
@@ -183,8 +205,8 @@ impl<S: Schema> Backup<S> {
 impl<S: Schema> fmt::Debug for Backup<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Backup")
-            .field("key", &self.key)
-            .field("allows_stale", &self.allows_stale)
+            .field("key", &self.request.key)
+            .field("allows_stale", &self.request.allows_stale)
             .finish_non_exhaustive()
     }
 }
@@ -196,7 +218,7 @@ pub enum BackupError {
     /// The member could not confirm that it has the newest state. [`Backup::allow_stale`] saves its state anyway.
     #[error("no backup was saved: {0}")]
     View(#[from] ViewError),
-    /// The member [has no state](Snapshot::has_state). An existing file is unchanged.
+    /// The member [has no state](crate::Snapshot::has_state). An existing file is unchanged.
     #[error("no backup was saved: {NO_STATE}")]
     NoState,
     /// The file could not be written. If a [better file](Backup::to_file) has its path, `source` is of the kind `AlreadyExists`.
@@ -265,26 +287,35 @@ impl<T> fmt::Debug for PendingBackup<T> {
     }
 }
 
-/// The keys that a backup knows. An earlier backup may have either.
-struct Keys {
-    chosen: Option<Key>,
-    of_log: Option<Key>,
+/// The state that a backup saves, and the keys that it knows. An earlier backup may have either key.
+struct Content {
+    schema: &'static SchemaDef,
+    state: AnySnapshot,
+    chosen_key: Option<Key>,
+    key_of_log: Option<Key>,
 }
 
-impl Keys {
-    fn for_writing(&self) -> Option<&Key> {
-        self.chosen.as_ref().or(self.of_log.as_ref())
+impl Content {
+    /// Returns the key for writing.
+    fn key(&self) -> Option<&Key> {
+        self.chosen_key.as_ref().or(self.key_of_log.as_ref())
     }
-}
 
-fn write<S: Schema>(
-    state: &Snapshot<S>,
-    keys: &Keys,
-    out: &mut dyn Write,
-) -> io::Result<BackupReport> {
-    let key = keys.for_writing();
-    backup::write(out, key, |out| {
-        save(state, &Unchecked::default(), out, &mut |_| {})
-    })?;
-    Ok(BackupReport::of(state, key.is_some()))
+    fn write(&self, out: &mut dyn Write) -> io::Result<BackupReport> {
+        backup::write(out, self.key(), |out| {
+            save(&self.state.root, &Unchecked::default(), out, &mut |_| {})
+        })?;
+        let is_encrypted = self.key().is_some();
+        Ok(BackupReport::of(self.schema, &self.state, is_encrypted))
+    }
+
+    /// Like [`Content::write`], and returns the position by which files are compared.
+    #[cfg(unix)]
+    fn write_file(
+        &self,
+        out: &mut dyn Write,
+    ) -> io::Result<(proposer::Epoch, proposer::Version, BackupReport)> {
+        let report = self.write(out)?;
+        Ok((report.epoch, report.version, report))
+    }
 }

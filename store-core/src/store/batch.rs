@@ -1,20 +1,29 @@
 //! Batches: many small steps, committed in as few transactions as the limits allow.
 
-use proposer::{AbortReason, Version};
+use std::marker::PhantomData;
 
+use proposer::{AbortReason, Caller, Version};
+
+use crate::commit::draft::Draft;
 use crate::commit::pipeline::Attempt;
 use crate::commit::timer::Operation;
 use crate::commit::transaction::OpenTransaction;
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::schema::Schema;
-use crate::store::Store;
+use crate::store::{Core, Store};
 use crate::wait::pending::Pending;
 
 /// A batch in progress; see [`Store::batch`].
 pub struct Batch<'a, S: Schema> {
-    store: &'a Store<S>,
-    open: Option<OpenTransaction<'a, S>>,
+    any: Steps<'a>,
+    schema: PhantomData<fn() -> S>,
+}
+
+/// A [`Batch`] of any schema.
+struct Steps<'a> {
+    store: &'a Core,
+    open: Option<OpenTransaction<'a>>,
     /// Number of steps in the open transaction.
     steps: usize,
     /// Submitted transactions.
@@ -84,54 +93,18 @@ impl<S: Schema> Store<S> {
         &self,
         batch: impl FnOnce(&mut Batch<'_, S>) -> Result<(), E>,
     ) -> Result<BatchReport, BatchError<E>> {
-        let _timer = self.shared().options.timer(Operation::Batch);
+        let _timer = self.core.shared.options.timer(Operation::Batch);
         self.check_process().map_err(|reason| BatchError {
             committed: BatchReport::default(),
             cause: TransactionError::Aborted(reason),
         })?;
         let mut steps = Batch {
-            store: self,
-            open: None,
-            steps: 0,
-            sent: Vec::new(),
-            attempt: None,
-            may_have_gap: false,
+            any: Steps::new(&self.core),
+            schema: PhantomData,
         };
         let result = batch(&mut steps);
-        if result.is_ok() {
-            steps.send();
-        }
-        // On error, first discard the open transaction and release the writer lock, then wait. The batch still waits
-        // until everything that its steps read is committed.
-        steps.discard();
-        let Batch {
-            sent, may_have_gap, ..
-        } = steps;
-        let mut committed = BatchReport::default();
-        let mut failed = None;
-        for Sent {
-            steps,
-            changed,
-            pending,
-        } in sent
-        {
-            match pending.wait() {
-                Ok(done) if failed.is_none() => {
-                    committed.steps += steps;
-                    if changed {
-                        committed.add_transaction(done.version);
-                    }
-                }
-                Ok(_) => {}
-                Err(error) => {
-                    failed.get_or_insert(error);
-                }
-            }
-        }
-        if may_have_gap {
-            failed.get_or_insert(TransactionError::Aborted(AbortReason::Superseded));
-        }
-        let cause = match (failed, result) {
+        let (committed, failure) = steps.any.finish(result.is_ok());
+        let cause = match (failure, result) {
             (None, Ok(())) => return Ok(committed),
             (None, Err(error)) => TransactionError::Rejected(error),
             (Some(TransactionError::Aborted(reason)), _) => TransactionError::Aborted(reason),
@@ -156,22 +129,11 @@ impl<S: Schema> Batch<'_, S> {
         &mut self,
         mut step: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let store = self.store;
-        let open = match &mut self.open {
-            Some(open) => open,
-            none => {
-                let open = store.begin();
-                let attempt = store.shared().pipeline().attempt();
-                let first = self.attempt.get_or_insert_with(|| attempt.clone());
-                self.may_have_gap |= *first != attempt;
-                none.insert(open)
-            }
-        };
-        let options = &store.shared().options;
-        let (limits, is_first) = (open.tx.limits(), open.tx.changes().is_empty());
-        let result = open.tx.step(|tx| {
-            let value = step(tx).map_err(Some)?;
-            let fits = tx.bytes() <= limits.batch_bytes && tx.changes().len() <= limits.changes;
+        let draft = self.any.draft();
+        let (limits, is_first) = (draft.setting.limits, draft.changes.is_empty());
+        let result = draft.step(|draft| {
+            let value = step(&mut WriteTx::of(draft)).map_err(Some)?;
+            let fits = draft.bytes <= limits.batch_bytes && draft.changes.len() <= limits.changes;
             if fits || is_first {
                 Ok(value)
             } else {
@@ -182,27 +144,84 @@ impl<S: Schema> Batch<'_, S> {
             Ok(value) => value,
             Err(Some(error)) => return Err(error),
             Err(None) => {
-                self.send();
+                self.any.send();
                 return self.step(step);
             }
         };
-        self.steps += 1;
-        if open.tx.changes().len() >= options.batch_changes_max
-            || open.tx.bytes() >= limits.batch_bytes
-        {
-            self.send();
-        }
+        self.any.count_step();
         Ok(value)
     }
+}
 
-    #[inline(never)]
+impl<'a> Steps<'a> {
+    const fn new(store: &'a Core) -> Self {
+        Self {
+            store,
+            open: None,
+            steps: 0,
+            sent: Vec::new(),
+            attempt: None,
+            may_have_gap: false,
+        }
+    }
+
+    /// Returns the open transaction, and begins one if there is none.
+    fn draft(&mut self) -> &mut Draft {
+        let open = self.open.get_or_insert_with(|| {
+            let open = self.store.begin();
+            let attempt = self.store.shared.pipeline().attempt();
+            let first = self.attempt.get_or_insert_with(|| attempt.clone());
+            self.may_have_gap |= *first != attempt;
+            open
+        });
+        &mut open.draft
+    }
+
+    /// Counts a step that has succeeded, and sends its transaction if that is full.
+    fn count_step(&mut self) {
+        self.steps += 1;
+        let changes_max = self.store.shared.options.batch_changes_max;
+        let draft = self.draft();
+        if draft.changes.len() >= changes_max || draft.bytes >= draft.setting.limits.batch_bytes {
+            self.send();
+        }
+    }
+
+    /// Waits for all transactions. Returns those that were committed, and why the next one was not.
+    fn finish(mut self, has_succeeded: bool) -> (BatchReport, Option<TransactionError<!>>) {
+        if has_succeeded {
+            self.send();
+        }
+        // After an error, release the writer lock before waiting. The batch still waits until everything that its steps read is committed.
+        self.discard();
+        let (mut committed, mut failure) = (BatchReport::default(), None);
+        for sent in self.sent {
+            match sent.pending.wait() {
+                Ok(done) if failure.is_none() => {
+                    committed.steps += sent.steps;
+                    if sent.changed {
+                        committed.add_transaction(done.version);
+                    }
+                }
+                Ok(_) => {}
+                Err(error) => {
+                    failure.get_or_insert(error);
+                }
+            }
+        }
+        if self.may_have_gap {
+            failure.get_or_insert(TransactionError::Aborted(AbortReason::Superseded));
+        }
+        (committed, failure)
+    }
+
     fn send(&mut self) {
         if self.may_have_gap {
             self.discard();
         } else if let Some(open) = self.open.take() {
             let steps = std::mem::take(&mut self.steps);
-            let changed = !open.tx.changes().is_empty();
-            let pending = open.finish(Ok(()));
+            let changed = !open.draft.changes.is_empty();
+            let pending = open.finish(Caller::Other).returning(Ok(()));
             // If this transaction was aborted before it was submitted, later ones must not follow, even in the same
             // attempt.
             self.may_have_gap |= pending.is_aborted();
@@ -215,12 +234,11 @@ impl<S: Schema> Batch<'_, S> {
     }
 
     fn discard(&mut self) {
-        if let Some(mut open) = self.open.take() {
-            open.tx.discard();
+        if let Some(open) = self.open.take() {
             self.sent.push(Sent {
                 steps: 0,
                 changed: false,
-                pending: open.finish(Ok(())),
+                pending: open.discard().returning(Ok(())),
             });
         }
     }
@@ -229,8 +247,8 @@ impl<S: Schema> Batch<'_, S> {
 impl<S: Schema> std::fmt::Debug for Batch<'_, S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Batch")
-            .field("sent", &self.sent.len())
-            .field("steps", &self.steps)
+            .field("sent", &self.any.sent.len())
+            .field("steps", &self.any.steps)
             .finish_non_exhaustive()
     }
 }

@@ -158,15 +158,15 @@ fn within_limit<S: Schema, E>(
 ) -> Result<(), ItemError<E>> {
     let bytes_before = tx.bytes();
     let changes_before = tx.changes().len();
-    tx.has_met_too_large = false;
+    tx.draft.has_met_too_large = false;
     let applied = apply(tx);
-    let excess = (tx.bytes() - bytes_before).saturating_sub(tx.limits().bytes);
-    let has_too_many = tx.changes().len() - changes_before > tx.limits().changes;
+    let excess = (tx.bytes() - bytes_before).saturating_sub(tx.draft.setting.limits.bytes);
+    let has_too_many = tx.changes().len() - changes_before > tx.draft.setting.limits.changes;
     match applied {
         Ok(()) if has_too_many => Err(ItemError::TooLarge),
         Ok(()) if excess == 0 => Ok(()),
         Ok(()) if may_exempt && excess <= exempt_len(&tx.changes()[changes_before..]) => Ok(()),
-        Err(error) if !tx.has_met_too_large => Err(ItemError::Rejected(error)),
+        Err(error) if !tx.draft.has_met_too_large => Err(ItemError::Rejected(error)),
         _ => Err(ItemError::TooLarge),
     }
 }

@@ -98,7 +98,7 @@ impl Deletion {
         tx: &mut WriteTx<'_, S>,
         key: &O::Key,
     ) -> Result<CascadePortion, DeleteError> {
-        self.bytes_max = tx.limits().bytes;
+        self.bytes_max = tx.draft.setting.limits.bytes;
         let has_begun = self.committed.steps > 0;
         self.is_restored = has_begun && self.epoch != tx.epoch();
         if self.is_restored {
@@ -106,7 +106,8 @@ impl Deletion {
             return Ok((Deleted { count, more }, None));
         }
         self.epoch = tx.epoch();
-        tx.cascade_portion::<O>(key, has_begun)
+        let target = tx.row_of::<O>(key);
+        tx.draft.cascade_portion(target, has_begun)
     }
 
     /// Takes the outcome of a portion. Returns the result if it was the last one.

@@ -53,7 +53,7 @@ impl<S: Schema> Store<S> {
         &self,
         query: impl Into<Limited<O>>,
     ) -> Result<Deleted, BatchError<DeleteError>> {
-        let mut deletion = Deletion::new(self.partial_view().tables().0.get::<O>(), query.into());
+        let mut deletion = Deletion::new(self.partial_view().tables().table::<O>(), query.into());
         loop {
             let outcome = self.update(|tx| deletion.portion(tx));
             if let Some(deleted) = deletion.advance(outcome)? {
@@ -73,7 +73,7 @@ impl<S: Schema> Store<S> {
         &self,
         query: impl Into<Limited<O>>,
     ) -> Result<Deleted, BatchError<DeleteError>> {
-        let mut deletion = Deletion::new(self.partial_view().tables().0.get::<O>(), query.into());
+        let mut deletion = Deletion::new(self.partial_view().tables().table::<O>(), query.into());
         loop {
             let outcome = self.update_async(|tx| deletion.portion(tx)).await;
             if let Some(deleted) = deletion.advance(outcome)? {
@@ -87,11 +87,7 @@ impl<S: Schema> Store<S> {
     #[doc(hidden)]
     #[must_use]
     pub fn sweep<O: Kind<S>>(&self, query: Query<O>) -> Sweep<O> {
-        Sweep::new(
-            self.shared().integrity.as_ref(),
-            self.view().tables().0,
-            query,
-        )
+        Sweep::new(&self.view().tables(), query)
     }
 }
 
@@ -146,7 +142,7 @@ impl<O: Object> Deletion<O> {
     where
         O: Kind<S>,
     {
-        let table = tx.tables().0.get::<O>();
+        let table = tx.tables().table::<O>();
         let indexes = table.def().indexes().iter().map(Arc::as_ptr);
         if !indexes.eq(self.def.indexes().iter().map(Arc::as_ptr)) {
             // An index was added or dropped.
@@ -158,9 +154,11 @@ impl<O: Object> Deletion<O> {
             self.cursor = Cursor::new(table, &self.query);
             self.single_keys = single_keys(table);
         }
-        self.bytes_max = tx.limits().bytes;
+        self.bytes_max = tx.draft.setting.limits.bytes;
         let limit = self.limit - self.committed.steps;
-        let portion = tx.delete_after::<O>(&self.cursor, &self.place, limit, STEPS_MAX)?;
+        let portion =
+            tx.draft
+                .delete_after(O::ORDINAL, &self.cursor, &self.place, limit, STEPS_MAX)?;
         Ok((portion, tx.version()))
     }
 

@@ -1,7 +1,9 @@
 //! A watch that continues: it resumes when it falls behind, and starts again from a snapshot when it must.
 
 use std::future::poll_fn;
+use std::marker::PhantomData;
 use std::pin::Pin;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 use std::{fmt, mem};
 
@@ -9,15 +11,17 @@ use futures_core::Stream;
 use proposer::{Epoch, Version};
 
 use crate::schema::Schema;
-use crate::store::Store;
 use crate::store::replay::Reach;
-use crate::view::snapshot::Snapshot;
+use crate::store::{Core, Store};
+use crate::view::snapshot::{AnySnapshot, Snapshot};
 use crate::wait::block::block_on;
 use crate::wait::position::Position;
 use crate::wait::wait_for::WaitFor;
 use crate::watch::Watch;
-use crate::watch::stream::SubscriptionStream;
-use crate::watch::subscription::{EventBatch, WatchEnd};
+use crate::watch::any_subscription::{AnyBatch, WatchEnd};
+use crate::watch::any_watch::AnyWatch;
+use crate::watch::stream::AnyStream;
+use crate::watch::subscription::EventBatch;
 
 /// An item of a [`Follow`]: a snapshot, or the changes of a transaction.
 #[derive(Debug)]
@@ -44,23 +48,35 @@ impl<S: Schema> Followed<S> {
 /// As a [`Stream`], it just ends when the store is closed. After any other end, the last item is the error.
 #[must_use = "it does nothing until you receive from it"]
 pub struct Follow<S: Schema> {
-    store: Box<dyn Fn() -> Option<Store<S>> + Send + Sync>,
-    watch: Watch<S>,
+    any: AnyFollow,
+    schema: PhantomData<fn() -> S>,
+}
+
+/// A [`Followed`] of any schema.
+enum Item {
+    Snapshot(AnySnapshot),
+    Changes(AnyBatch),
+}
+
+/// A [`Follow`] of any schema.
+struct AnyFollow {
+    store: Weak<Core>,
+    watch: AnyWatch,
     /// The epoch of the last item.
     epoch: Epoch,
     resumes: bool,
     reach: Reach,
     /// Whether the limit for watchers has taken the log out of reach, and no warning has said so yet.
     owes_warning: bool,
-    stage: Stage<S>,
+    stage: Stage,
 }
 
-enum Stage<S: Schema> {
+enum Stage {
     Snapshot,
     Resume(Position),
     /// This replica has no state, or has not reached the position yet.
     Behind(Option<Position>, WaitFor),
-    Watching(SubscriptionStream<S>),
+    Watching(AnyStream),
     Ended(WatchEnd),
 }
 
@@ -78,16 +94,18 @@ impl<S: Schema> Store<S> {
     /// receiver that has fallen behind uses only the history in memory. If that history is shorter than the writes during the handling of
     /// one snapshot, the receiver gets only snapshots. The first of them logs a warning.
     pub fn follow(&self, watch: Watch<S>) -> Follow<S> {
-        Follow {
-            store: Box::new(self.clone().downgrade()),
+        let any = AnyFollow {
+            store: Arc::downgrade(&self.core),
             // A snapshot replaces such a batch.
-            watch: watch.with_merged_batches(),
+            watch: watch.with_merged_batches().any,
             epoch: Epoch::ZERO,
             resumes: true,
             reach: Reach::Log,
             owes_warning: false,
             stage: Stage::Snapshot,
-        }
+        };
+        let schema = PhantomData;
+        Follow { any, schema }
     }
 
     /// Waits until the store is closed or its log has failed, and returns which. Adds no cost to commits.
@@ -108,7 +126,7 @@ impl<S: Schema> Follow<S> {
     /// another replica. If this one is behind, nothing is returned until it has caught up.
     pub fn after(mut self, position: impl Into<Option<Position>>) -> Self {
         if let Some(position) = position.into() {
-            (self.epoch, self.stage) = (position.epoch, Stage::Resume(position));
+            (self.any.epoch, self.any.stage) = (position.epoch, Stage::Resume(position));
         }
         self
     }
@@ -116,14 +134,14 @@ impl<S: Schema> Follow<S> {
     /// Returns a snapshot whenever the receiver falls behind, instead of the changes that it missed. This suits receivers that only need
     /// the current state.
     pub const fn skipping_ahead(mut self) -> Self {
-        self.resumes = false;
+        self.any.resumes = false;
         self
     }
 
     /// Resumes only from the [history in memory](crate::StoreOptions::history_changes_max), and returns a snapshot if that is too short. So
     /// receiving never reads the disk, and a receiver that is slower than the writers cannot fall ever further behind.
     pub const fn memory_only(mut self) -> Self {
-        self.reach = Reach::Memory;
+        self.any.reach = Reach::Memory;
         self
     }
 
@@ -159,14 +177,23 @@ impl<S: Schema> Follow<S> {
     /// Like [`Subscription::progress`](crate::Subscription::progress).
     #[must_use]
     pub fn progress(&self) -> Option<Position> {
-        match &self.stage {
+        match &self.any.stage {
             Stage::Watching(changes) => changes.progress(),
             _ => None,
         }
     }
 
     fn poll_recv(&mut self, context: &mut Context<'_>) -> Poll<Result<Followed<S>, WatchEnd>> {
-        let store = || (self.store)().ok_or(WatchEnd::Closed);
+        self.any.poll_recv(context).map_ok(|item| match item {
+            Item::Snapshot(view) => Followed::Snapshot(Snapshot::of(view)),
+            Item::Changes(batch) => Followed::Changes(EventBatch::of(batch)),
+        })
+    }
+}
+
+impl AnyFollow {
+    fn poll_recv(&mut self, context: &mut Context<'_>) -> Poll<Result<Item, WatchEnd>> {
+        let store = || self.store.upgrade().ok_or(WatchEnd::Closed);
         loop {
             self.stage = match &mut self.stage {
                 Stage::Snapshot | Stage::Resume(_)
@@ -179,16 +206,18 @@ impl<S: Schema> Follow<S> {
                 }
                 Stage::Snapshot => {
                     let (view, changes) = store()?.view_and_watch(self.watch.clone());
-                    (self.epoch, self.stage) =
-                        (view.epoch(), Stage::Watching(changes.into_stream()));
-                    return Poll::Ready(Ok(Followed::Snapshot(view)));
+                    (self.epoch, self.stage) = (
+                        view.position().epoch,
+                        Stage::Watching(AnyStream::of(changes)),
+                    );
+                    return Poll::Ready(Ok(Item::Snapshot(view)));
                 }
                 Stage::Resume(position) => {
                     let store = store()?;
                     let next = resume(&store, *position, &self.watch, self.reach);
                     // After a restore, the log would not have helped.
                     if matches!(next, Stage::Snapshot)
-                        && position.is_of(store.view().epoch())
+                        && position.is_of(store.view().position().epoch)
                         && mem::take(&mut self.owes_warning)
                     {
                         warn_of_snapshots();
@@ -197,17 +226,17 @@ impl<S: Schema> Follow<S> {
                 }
                 Stage::Behind(position, reached) => match ready!(Pin::new(reached).poll(context)) {
                     Ok(()) => position.map_or(Stage::Snapshot, Stage::Resume),
-                    Err(_) => Stage::Ended(WatchEnd::closed(&store()?.shared().versions)),
+                    Err(_) => Stage::Ended(WatchEnd::closed(&store()?.shared.versions)),
                 },
-                Stage::Watching(changes) => match ready!(Pin::new(changes).poll_next(context)) {
-                    Some(Ok(batch)) if batch.is_merged() => Stage::Snapshot,
+                Stage::Watching(changes) => match ready!(changes.poll_next(context)) {
+                    Some(Ok(batch)) if batch.is_merged => Stage::Snapshot,
                     Some(Ok(batch)) => {
-                        self.epoch = batch.position().epoch;
-                        return Poll::Ready(Ok(Followed::Changes(batch)));
+                        self.epoch = batch.position.epoch;
+                        return Poll::Ready(Ok(Item::Changes(batch)));
                     }
                     Some(Err(WatchEnd::Lagged { resume_from })) if self.resumes => {
                         // Each slow receiver would keep its own copy of the log's objects.
-                        if store()?.shared().limits(&self.watch) {
+                        if store()?.shared.limits(&self.watch) {
                             self.owes_warning |= self.reach == Reach::Log;
                             self.reach = Reach::Memory;
                         }
@@ -226,12 +255,7 @@ impl<S: Schema> Follow<S> {
     }
 }
 
-fn resume<S: Schema>(
-    store: &Store<S>,
-    position: Position,
-    watch: &Watch<S>,
-    reach: Reach,
-) -> Stage<S> {
+fn resume(store: &Arc<Core>, position: Position, watch: &AnyWatch, reach: Reach) -> Stage {
     if !store.has_state() {
         return Stage::Behind(Some(position), store.wait_for(Version::ZERO));
     }
@@ -246,7 +270,7 @@ fn resume<S: Schema>(
         }
     }
     match store.replay(position, watch.clone(), reach) {
-        Ok(changes) => Stage::Watching(changes.into_stream()),
+        Ok(changes) => Stage::Watching(AnyStream::of(changes)),
         Err(_) => Stage::Snapshot,
     }
 }
@@ -263,7 +287,7 @@ impl<S: Schema> Stream for Follow<S> {
     type Item = Result<Followed<S>, WatchEnd>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if matches!(self.stage, Stage::Ended(_)) {
+        if matches!(self.any.stage, Stage::Ended(_)) {
             return Poll::Ready(None);
         }
         let next = ready!(self.poll_recv(context));
@@ -274,7 +298,7 @@ impl<S: Schema> Stream for Follow<S> {
 impl<S: Schema> fmt::Debug for Follow<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Follow")
-            .field("watch", &self.watch)
+            .field("watch", &self.any.watch)
             .finish_non_exhaustive()
     }
 }

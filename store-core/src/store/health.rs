@@ -2,12 +2,12 @@
 
 use std::time::{Duration, SystemTime};
 
-use proposer::{AbortReason, Cluster, Instances, LogStats, Proposer, Version};
+use proposer::{AbortReason, Cluster, Instances, LogStats, Version};
 
 use crate::schema::Schema;
-use crate::store::Store;
 use crate::store::diagnosis::{Facts, diagnose};
 use crate::store::problem::Problem;
+use crate::store::{Core, Store};
 
 /// # Monitoring
 impl<S: Schema> Store<S> {
@@ -32,20 +32,67 @@ impl<S: Schema> Store<S> {
     /// ```
     #[must_use]
     pub fn health(&self) -> Vec<Problem> {
+        self.core.health()
+    }
+
+    /// Returns statistics of the store.
+    #[must_use]
+    pub fn stats(&self) -> Stats {
+        self.core.stats()
+    }
+
+    /// Returns the size of the log, its flush times and its checkpoints. `None` if the log has no disk, or does not tell.
+    #[must_use]
+    pub fn log_stats(&self) -> Option<LogStats> {
+        self.core.proposer.health().stats
+    }
+
+    /// Returns why the log has failed, if it has. Nothing commits until the store is reopened.
+    ///
+    /// The committed state stays readable.
+    #[must_use]
+    pub fn failure(&self) -> Option<AbortReason> {
+        self.core.failure()
+    }
+
+    /// Returns how long the closure of the current transaction has been running; zero if there is none.
+    #[must_use]
+    pub fn writer_held_for(&self) -> Duration {
+        self.core.shared.writer_lock.held_for()
+    }
+
+    /// Whether the closure of a transaction has been running for longer than [`wedge_timeout`](crate::StoreOptions::wedge_timeout).
+    #[must_use]
+    pub fn is_wedged(&self) -> bool {
+        self.core.shared.writer_lock.is_wedged()
+    }
+
+    /// Checks the store's invariants. Reads the whole state.
+    ///
+    /// # Panics
+    /// If an invariant is violated. The message names it.
+    pub fn check_invariants(&self) {
+        self.core.shared.check_invariants();
+        self.view().check_invariants();
+    }
+}
+
+impl Core {
+    fn health(&self) -> Vec<Problem> {
         if let Err(forked) = self.check_process() {
             // A forked child may never get the locks that guard the other facts.
             return vec![Problem::of_failure(&forked)];
         }
-        let (stats, cluster) = (self.stats(), self.cluster());
+        let (stats, cluster) = (self.stats(), self.proposer.cluster());
         diagnose(&Facts {
             now: SystemTime::now(),
             failure: self.failure(),
-            is_wedged: self.is_wedged(),
+            is_wedged: self.shared.writer_lock.is_wedged(),
             overdue_flush: stats.overdue_flush,
             has_state: self.has_state(),
             state_bytes: stats.state_bytes,
             quota: stats.quota,
-            log: self.log_stats(),
+            log: self.proposer.health().stats,
             cluster: cluster.map(Cluster::stats),
             instance_problems: cluster
                 .and_then(Cluster::as_instances)
@@ -53,16 +100,14 @@ impl<S: Schema> Store<S> {
         })
     }
 
-    /// Returns statistics of the store.
-    #[must_use]
-    pub fn stats(&self) -> Stats {
-        let shared = &self.inner.shared;
+    fn stats(&self) -> Stats {
+        let shared = &self.shared;
         if self.check_process().is_err() {
             return Stats::idle(shared.committed_version());
         }
         let watches = shared.watchers.subscribers();
         let waiting_for_lock = shared.writer_lock.waiting();
-        let overdue_flush = self.inner.proposer.overdue_flush();
+        let overdue_flush = self.proposer.health().overdue_flush;
         let pipeline = shared.pipeline();
         Stats {
             version: shared.committed_version(),
@@ -81,40 +126,9 @@ impl<S: Schema> Store<S> {
         }
     }
 
-    /// Returns the size of the log, its flush times and its checkpoints. `None` if the log has no disk, or does not tell.
-    #[must_use]
-    pub fn log_stats(&self) -> Option<LogStats> {
-        self.inner.proposer.log_stats()
-    }
-
-    /// Returns why the log has failed, if it has. Nothing commits until the store is reopened.
-    ///
-    /// The committed state stays readable.
-    #[must_use]
-    pub fn failure(&self) -> Option<AbortReason> {
+    fn failure(&self) -> Option<AbortReason> {
         let forked = self.check_process().err();
-        forked.or_else(|| self.inner.shared.versions.failure())
-    }
-
-    /// Returns how long the closure of the current transaction has been running; zero if there is none.
-    #[must_use]
-    pub fn writer_held_for(&self) -> Duration {
-        self.inner.shared.writer_lock.held_for()
-    }
-
-    /// Whether the closure of a transaction has been running for longer than [`wedge_timeout`](crate::StoreOptions::wedge_timeout).
-    #[must_use]
-    pub fn is_wedged(&self) -> bool {
-        self.inner.shared.writer_lock.is_wedged()
-    }
-
-    /// Checks the store's invariants. Reads the whole state.
-    ///
-    /// # Panics
-    /// If an invariant is violated. The message names it.
-    pub fn check_invariants(&self) {
-        self.inner.shared.check_invariants();
-        self.view().check_invariants();
+        forked.or_else(|| self.shared.versions.failure())
     }
 }
 
@@ -143,10 +157,10 @@ pub struct Stats {
     /// How often a commit has visited a watch and delivered nothing. If this grows much faster than `transactions`, many watches filter
     /// a whole table: let them watch a key, a prefix or a range.
     pub watch_misses: u64,
-    /// How long the log has been waiting for its disk, if the flush is [overdue](Proposer::overdue_flush).
+    /// How long the log has been waiting for its disk, if the flush is [overdue](proposer::LogHealth::overdue_flush).
     pub overdue_flush: Option<Duration>,
     /// Encoded size of the committed state in bytes, without the receipts of commands. `None` if neither a quota nor the log needs it;
-    /// `Journal` and `Raft` do.
+    /// `Journal`, PostgreSQL and `Raft` do.
     pub state_bytes: Option<u64>,
     /// The [quota](Store::set_quota) for that size.
     pub quota: Option<u64>,

@@ -7,7 +7,7 @@ use crate::object::index::Index;
 use crate::object::key::Key;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
-use crate::store::Store;
+use crate::store::{Core, Store};
 use crate::wait::sync::lock;
 
 /// # Indexes and memory
@@ -29,9 +29,9 @@ impl<S: Schema> Store<S> {
         &self,
         index: Index<O, K>,
     ) -> Result<(), CreateError> {
-        self.inner
+        self.core
             .shared
-            .alter_tables(|tables| tables.get_mut::<O>().add_index(index))
+            .alter_tables(|tables| tables.get_mut::<O>(O::ORDINAL).add_index(index))
     }
 
     /// Removes an index from a table in use. Returns false if the table has no index of that name, or if a
@@ -47,12 +47,12 @@ impl<S: Schema> Store<S> {
     /// Like [`Store::add_index`].
     #[must_use = "returns false if the index was not dropped"]
     pub fn drop_index<O: Kind<S>>(&self, name: &str) -> bool {
-        let integrity = self.inner.shared.integrity.as_ref();
-        if integrity.is_some_and(|integrity| integrity.links.use_index(O::ORDINAL, name)) {
+        let links = S::def().links();
+        if links.is_some_and(|links| links.use_index(O::ORDINAL, name)) {
             return false;
         }
-        let dropped: Result<(), ()> = self.inner.shared.alter_tables(|tables| {
-            let dropped = tables.get_mut::<O>().drop_index(name);
+        let dropped: Result<(), ()> = self.core.shared.alter_tables(|tables| {
+            let dropped = tables.get_mut::<O>(O::ORDINAL).drop_index(name);
             if dropped { Ok(()) } else { Err(()) }
         });
         dropped.is_ok()
@@ -61,7 +61,7 @@ impl<S: Schema> Store<S> {
     /// Frees all memory that no snapshot uses any more. Transactions do this gradually, so call it only for a store that is about
     /// to be idle.
     pub fn collect(&self) {
-        self.inner.shared.collect();
+        self.core.shared.collect();
     }
 
     /// Encodes the deleted and replaced objects in the history up to a version, which frees them. Includes [`Store::collect`].
@@ -76,15 +76,21 @@ impl<S: Schema> Store<S> {
     /// # Blocking
     /// Encodes on this thread. Writers do not wait for that.
     pub fn pack_history(&self, through: Version) {
-        let mut packer = lock(&self.shared().packer);
+        self.core.pack_history(through);
+    }
+}
+
+impl Core {
+    fn pack_history(&self, through: Version) {
+        let mut packer = lock(&self.shared.packer);
         loop {
-            let Some(changes) = self.shared().pipeline().history.next_to_pack(through) else {
+            let Some(changes) = self.shared.pipeline().history.next_to_pack(through) else {
                 break;
             };
             let entry = packer.pack(&changes);
-            self.shared().pipeline().history.replace(&changes, entry);
+            self.shared.pipeline().history.replace(&changes, entry);
         }
-        self.collect();
+        self.shared.collect();
         packer.encode_removed();
     }
 }

@@ -1,4 +1,6 @@
 //! The store: transactions over typed tables, committed through a log.
+//!
+//! Each file has some methods of [`Store`], which only add the types, and the methods of [`Core`] that do their work.
 
 // The documentation of `Store` shows the methods in this order.
 pub(crate) mod open;
@@ -43,15 +45,15 @@ pub(crate) mod replay;
 pub(crate) mod restore_error;
 
 use std::fmt;
+use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use proposer::process::Process;
-use proposer::{AbortReason, AnyProposer};
+use proposer::{AbortReason, Limits, Proposer};
 
 use crate::commit::store_state::StoreState;
 use crate::schema::Schema;
-use crate::schema::changes::Changes;
 
 /// An in-memory database with the tables of a schema. Its log, the *proposer*, stores or replicates each transaction before it commits.
 ///
@@ -82,58 +84,57 @@ use crate::schema::changes::Changes;
 /// A clone is another handle of the same store. Dropping the last handle stops the log, as does [`Store::close`].
 ///
 /// # Forks
-/// A store on a `Journal` or a `Raft` member belongs to the process that has opened that log. So a daemon forks first, and then opens both.
+/// A store on a `Journal`, on PostgreSQL or on a `Raft` member belongs to the process that has opened that log. So a daemon forks first, and then opens both.
 ///
 /// A journal opens its log when the store starts it, and a member when its storage is opened. In a child that was forked after that, opening
 /// the store fails, and so does each write, linearizable read, backup, wait and new watch. Closing or dropping the store touches no file,
 /// and [`view`](Self::view) returns the state at the fork. The child must not change indexes or limits, or wait on a watch or another
 /// handle from before the fork, because those calls may block for ever.
 pub struct Store<S: Schema> {
-    inner: Arc<Inner<S>>,
+    pub(crate) core: Arc<Core>,
+    schema: PhantomData<fn() -> S>,
 }
 
-struct Inner<S: Schema> {
-    shared: Arc<StoreState<S>>,
-    proposer: AnyProposer<Changes<S>>,
+/// A store of any schema.
+pub(crate) struct Core {
+    pub(crate) shared: Arc<StoreState>,
+    pub(crate) proposer: Box<dyn Proposer>,
+    /// The log has fixed them at its start.
+    limits: Limits,
     /// Set once the log has said so, so that readers need not ask it again.
     has_state: AtomicBool,
-    /// The only process that may use the log, if the log has one.
-    process: Option<Process>,
 }
 
-impl<S: Schema> Inner<S> {
+impl Core {
     fn check_process(&self) -> Result<(), AbortReason> {
-        self.process.map_or(Ok(()), Process::check)
+        self.limits.process.map_or(Ok(()), Process::check)
     }
 }
 
 impl<S: Schema> Store<S> {
+    pub(crate) const fn of(core: Arc<Core>) -> Self {
+        Self {
+            core,
+            schema: PhantomData,
+        }
+    }
+
     /// Returns a weak handle, which does not keep the store open.
     pub fn downgrade(&self) -> impl Fn() -> Option<Self> + Send + Sync + use<S> {
-        let inner = Arc::downgrade(&self.inner);
-        move || inner.upgrade().map(|inner| Self { inner })
+        let core = Arc::downgrade(&self.core);
+        move || core.upgrade().map(Self::of)
     }
 
     /// For `store-service`: fails in a forked child. Call it before you take any lock of the store.
     #[doc(hidden)]
     pub fn check_process(&self) -> Result<(), AbortReason> {
-        self.inner.check_process()
-    }
-
-    pub(crate) fn shared(&self) -> &Arc<StoreState<S>> {
-        &self.inner.shared
-    }
-
-    pub(crate) fn proposer(&self) -> &AnyProposer<Changes<S>> {
-        &self.inner.proposer
+        self.core.check_process()
     }
 }
 
 impl<S: Schema> Clone for Store<S> {
     fn clone(&self) -> Self {
-        Self {
-            inner: Arc::clone(&self.inner),
-        }
+        Self::of(Arc::clone(&self.core))
     }
 }
 

@@ -2,14 +2,14 @@
 
 use std::sync::mpsc;
 
-use proposer::{AbortReason, Cluster, Confirmation, Epoch, LogPosition, Proposer, Version};
+use proposer::{AbortReason, Caller, Confirmation, Epoch, LogPosition, Version};
 
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::saved::too_large;
 use crate::schema::Schema;
-use crate::store::Store;
 use crate::store::restore_error::RestoreStateError;
+use crate::store::{Core, Store};
 use crate::wait::pending::Committed;
 
 /// # Continuing after a loss
@@ -35,41 +35,40 @@ impl<S: Schema> Store<S> {
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
         self.check_process().map_err(TransactionError::Aborted)?;
-        let mut open = self.begin();
+        let mut open = self.core.begin();
         open.begin_epoch(Epoch::ZERO);
         if !open.leap(Version::ZERO) {
             let what = "the version is too large to begin another epoch".to_owned();
             return Err(TransactionError::Aborted(AbortReason::Failed(what)));
         }
-        open.run(transaction).wait()
+        open.run(Caller::Other, transaction).wait()
     }
+}
 
+impl Core {
     /// Waits until this member leads a term that the history of a backup has not reached.
     pub(super) fn raise_term(&self, saved: LogPosition) -> Result<(), RestoreStateError> {
-        self.shared().refuse_in_predicate("changed");
-        let passed = self.shared().options.passed_term(saved);
+        self.shared.refuse_in_predicate("changed");
+        let passed = self.shared.options.passed_term(saved);
         let passed = passed.ok_or_else(|| too_large(saved.version))?;
-        if let Some(quorum) = self.proposer().quorum() {
-            let (sender, answer) = mpsc::channel();
-            let confirmation = Confirmation::new(move |raised| drop(sender.send(raised)));
-            quorum.raise_term(passed, confirmation);
-            let raised = answer.recv().expect("a confirmation always answers");
-            raised.map_err(TransactionError::Aborted)?;
-        }
-        // Without a cluster, the store raises the token itself.
-        match self.cluster().map(Cluster::leading_term) {
-            Some(Some(term)) if term <= passed => {
-                Err(RestoreStateError::TermNotRaised { term, passed })
-            }
-            Some(None) => {
-                let (role, _) = self.shared().pipeline().attempt();
-                let reason = role
-                    .term()
-                    .err()
-                    .unwrap_or(AbortReason::NotLeader { leader: None });
+        let Some(cluster) = self.proposer.cluster() else {
+            // Without a cluster, the store raises the token itself.
+            return Ok(());
+        };
+        let (sender, answer) = mpsc::channel();
+        let confirmation = Confirmation::new(move |raised| drop(sender.send(raised)));
+        cluster.raise_term(passed, confirmation);
+        let raised = answer.recv().expect("a confirmation always answers");
+        raised.map_err(TransactionError::Aborted)?;
+        match cluster.leading_term() {
+            Some(term) if term > passed => Ok(()),
+            Some(term) => Err(RestoreStateError::TermNotRaised { term, passed }),
+            None => {
+                let (role, _) = self.shared.pipeline().attempt();
+                let not_leader = AbortReason::NotLeader { leader: None };
+                let reason = role.term().err().unwrap_or(not_leader);
                 Err(TransactionError::Aborted(reason).into())
             }
-            _ => Ok(()),
         }
     }
 }

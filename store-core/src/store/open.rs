@@ -4,14 +4,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use proposer::{AbortReason, AnyProposer, Proposer, Replica as _, StartError};
+use proposer::{AbortReason, Proposer, Replica as _, StartError};
 
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
 use crate::saved::inspection::FirstBackup;
-use crate::schema::changes::Changes;
-use crate::schema::{self, Schema};
-use crate::store::{Inner, Store};
+use crate::schema::Schema;
+use crate::schema::def::SchemaDef;
+use crate::store::{Core, Store};
 
 /// # Opening and closing
 impl<S: Schema> Store<S> {
@@ -21,7 +21,7 @@ impl<S: Schema> Store<S> {
     ///
     /// # Errors
     /// Like [`Store::with_options`].
-    pub fn new(proposer: impl Proposer<Changes<S>>) -> Result<Self, StartError> {
+    pub fn new(proposer: impl Proposer) -> Result<Self, StartError> {
         Self::with_options(proposer, StoreOptions::default())
     }
 
@@ -32,14 +32,12 @@ impl<S: Schema> Store<S> {
     /// key in a unique index, which an earlier release did not have. Past objects may conflict. A member of a cluster first catches up
     /// with the others, and then [fails](Store::failure) if the conflict remains.
     pub fn with_options(
-        proposer: impl Proposer<Changes<S>>,
+        proposer: impl Proposer,
         options: StoreOptions,
     ) -> Result<Self, StartError> {
-        open(proposer, options, None)
+        Core::open(S::def(), Box::new(proposer), options, None).map(Self::of)
     }
-}
 
-impl<S: Schema> Store<S> {
     /// Stops the log and ends all watches. The committed state stays readable through snapshots.
     ///
     /// The directory of a `Journal` or of a `Raft` member can then be opened again, even if other handles of this store still exist.
@@ -47,37 +45,31 @@ impl<S: Schema> Store<S> {
     /// # Blocking
     /// Each call blocks until the transactions in flight have ended. Only a call from within a callback of the log returns earlier.
     pub fn close(&self) {
-        self.inner.close();
+        self.core.close();
     }
 }
 
-pub(crate) fn open<S: Schema>(
-    proposer: impl Proposer<Changes<S>>,
-    options: StoreOptions,
-    first_backup: Option<FirstBackup>,
-) -> Result<Store<S>, StartError> {
-    Inner::open(AnyProposer::new(proposer), options, first_backup).map(|inner| Store { inner })
-}
-
-impl<S: Schema> Inner<S> {
-    fn open(
-        proposer: AnyProposer<Changes<S>>,
+impl Core {
+    pub(crate) fn open(
+        schema: &'static SchemaDef,
+        proposer: Box<dyn Proposer>,
         options: StoreOptions,
         first_backup: Option<FirstBackup>,
     ) -> Result<Arc<Self>, StartError> {
-        schema::check::<S>().map_err(StartError::Schema)?;
-        let mut state = StoreState::new(options);
+        schema.check().map_err(StartError::Schema)?;
+        let mut state = StoreState::new(schema, options);
         state.first_backup = first_backup;
         let shared = Arc::new(state);
-        proposer.start(Arc::clone(&shared) as Arc<dyn proposer::Replica<Changes<S>>>)?;
-        let inner = Arc::new(Self {
+        proposer.start(Arc::<StoreState>::clone(&shared))?;
+        // From here on, an error drops the store, which stops the log.
+        let core = Arc::new(Self {
             shared,
-            process: proposer.process(),
+            limits: proposer.limits(),
             proposer,
             has_state: AtomicBool::new(false),
         });
-        inner.shared.end_opening().map_err(StartError::Schema)?;
-        Ok(inner)
+        core.shared.end_opening().map_err(StartError::Schema)?;
+        Ok(core)
     }
 
     fn close(&self) {
@@ -92,7 +84,7 @@ impl<S: Schema> Inner<S> {
     }
 }
 
-impl<S: Schema> Drop for Inner<S> {
+impl Drop for Core {
     fn drop(&mut self) {
         self.close();
     }

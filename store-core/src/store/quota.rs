@@ -55,10 +55,10 @@ impl<S: Schema> Store<S> {
     }
 
     fn replace_quota(&self, quota: Option<Quota>) {
-        self.shared().refuse_in_predicate("changed");
+        self.core.shared.refuse_in_predicate("changed");
         if quota.is_some() {
-            self.shared().count_size();
+            self.core.shared.count_size();
         }
-        self.shared().pipeline().quota = quota;
+        self.core.shared.pipeline().quota = quota;
     }
 }

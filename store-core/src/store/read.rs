@@ -1,18 +1,19 @@
 //! Reads the committed state of this replica, or the newest state of the cluster.
 
 use std::fmt;
+use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use proposer::{AbortReason, Confirmation, Proposer, Version};
+use proposer::{AbortReason, Confirmation, Version};
 
 use crate::commit::pipeline::Role;
 use crate::commit::store_state::StoreState;
 use crate::object::error::NO_STATE;
 use crate::schema::Schema;
-use crate::store::Store;
-use crate::view::snapshot::Snapshot;
+use crate::store::{Core, Store};
+use crate::view::snapshot::{AnySnapshot, Snapshot};
 use crate::wait::ticket::{Ticket, Verdict, complete_all};
 use crate::wait::wait_for::{Versions, WaitFor};
 
@@ -27,9 +28,7 @@ impl<S: Schema> Store<S> {
     /// O(1). Never waits for writers or other readers. A thread that has dropped its snapshots costs the writers nothing.
     #[must_use]
     pub fn view(&self) -> Snapshot<S> {
-        // Ask first: the state may arrive between the two steps.
-        let has_state = self.has_state();
-        self.inner.shared.snapshot().with_state(has_state)
+        Snapshot::of(self.core.view())
     }
 
     /// Like [`Store::view`], but fails on a member that [has no state](Snapshot::has_state) yet.
@@ -37,14 +36,17 @@ impl<S: Schema> Store<S> {
     /// # Errors
     /// On such a member. The client can retry, here or on another member.
     pub fn try_view(&self) -> Result<Snapshot<S>, NoState> {
-        self.has_state().then(|| self.partial_view()).ok_or(NoState)
+        if !self.core.has_state() {
+            return Err(NoState);
+        }
+        Ok(self.partial_view())
     }
 
     /// For the cluster manager: returns what this member has received so far, even if that is no state yet. A missing object proves nothing.
     #[doc(hidden)]
     #[must_use]
     pub fn partial_view(&self) -> Snapshot<S> {
-        self.inner.shared.snapshot()
+        Snapshot::of(self.core.shared.snapshot())
     }
 
     /// Returns a snapshot with everything that any member had committed before this call: a linearizable read. Await the handle, or call
@@ -57,7 +59,32 @@ impl<S: Schema> Store<S> {
     ///
     /// A member that reaches no leader with a majority fails after a time that its log sets. It never returns an old state.
     pub fn view_latest(&self) -> LatestView<S> {
-        let (state, ticket) = (Arc::clone(self.shared()), Arc::new(Ticket::default()));
+        LatestView {
+            any: self.core.view_latest(),
+            schema: PhantomData,
+        }
+    }
+
+    /// Returns a handle to wait until this store has committed a version.
+    ///
+    /// It also waits until this member [has a state](Snapshot::has_state). To wait only for that, pass [`Version::ZERO`].
+    pub fn wait_for(&self, version: Version) -> WaitFor {
+        self.core.wait_for(version)
+    }
+}
+
+impl Core {
+    #[inline]
+    pub(super) fn view(&self) -> AnySnapshot {
+        // Ask first: the state may arrive between the two steps.
+        let has_state = self.has_state();
+        let mut view = self.shared.snapshot();
+        view.has_state = has_state;
+        view
+    }
+
+    pub(super) fn view_latest(&self) -> AnyLatestView {
+        let (state, ticket) = (Arc::clone(&self.shared), Arc::new(Ticket::default()));
         let (answered, caught_up) = (Arc::clone(&ticket), Arc::downgrade(&state));
         let confirmation = Confirmation::new(move |answer| {
             // A follower of an empty history receives nothing else that would tell it so.
@@ -73,29 +100,26 @@ impl<S: Schema> Store<S> {
         let role = self
             .check_process()
             .map_or_else(Role::Ended, |()| state.pipeline().attempt().0);
-        match self.proposer().quorum() {
+        match self.proposer.cluster() {
             Some(quorum) if !matches!(role, Role::Ended(_)) => {
                 quorum.catch_up(role.term(), confirmation);
             }
             _ => confirmation.answer(role.term().map(drop)),
         }
-        LatestView {
+        AnyLatestView {
             state,
             ticket,
-            is_read_replica: self.proposer().is_read_replica(),
+            is_read_replica: self.limits.is_read_replica,
         }
     }
 
-    /// Returns a handle to wait until this store has committed a version.
-    ///
-    /// It also waits until this member [has a state](Snapshot::has_state). To wait only for that, pass [`Version::ZERO`].
-    pub fn wait_for(&self, version: Version) -> WaitFor {
+    pub(super) fn wait_for(self: &Arc<Self>, version: Version) -> WaitFor {
         if let Err(reason) = self.check_process() {
             let ended = Arc::<Versions>::default();
             ended.end(&reason);
             return Versions::wait_for(&ended, version.max(Version::new(1)), || Version::ZERO);
         }
-        let shared = &self.inner.shared;
+        let shared = &self.shared;
         let reached = Versions::wait_for(&shared.versions, version, || shared.committed_version());
         if self.has_state() {
             reached
@@ -108,7 +132,12 @@ impl<S: Schema> Store<S> {
 /// A handle to wait for the result of [`Store::view_latest`], with [`LatestView::wait`] or `.await`. It works with any executor.
 #[must_use = "wait for it to get the snapshot"]
 pub struct LatestView<S: Schema> {
-    state: Arc<StoreState<S>>,
+    any: AnyLatestView,
+    schema: PhantomData<fn() -> S>,
+}
+
+pub(super) struct AnyLatestView {
+    state: Arc<StoreState>,
     ticket: Arc<Ticket>,
     is_read_replica: bool,
 }
@@ -126,7 +155,7 @@ pub struct NoState;
 pub struct ViewError {
     /// Why not: no leader has answered in time, the store is closed, or its log has failed.
     pub reason: AbortReason,
-    /// Whether the store is a [read replica](Proposer::is_read_replica), on which no retry succeeds.
+    /// Whether the store is a [read replica](proposer::Limits::is_read_replica), on which no retry succeeds.
     pub is_read_replica: bool,
 }
 
@@ -139,11 +168,17 @@ impl<S: Schema> LatestView<S> {
     /// # Panics
     /// If called in the predicate of a watch of the same store, because that would be a deadlock.
     pub fn wait(self) -> Result<Snapshot<S>, ViewError> {
+        self.any.wait().map(Snapshot::of)
+    }
+}
+
+impl AnyLatestView {
+    pub(super) fn wait(&self) -> Result<AnySnapshot, ViewError> {
         self.state.refuse_in_predicate("waited for");
         self.outcome(self.ticket.wait())
     }
 
-    fn outcome(&self, verdict: Verdict) -> Result<Snapshot<S>, ViewError> {
+    fn outcome(&self, verdict: Verdict) -> Result<AnySnapshot, ViewError> {
         match verdict {
             Verdict::Committed => Ok(self.state.snapshot()),
             // A log that fails drops its open confirmations, which only says that it has stopped.
@@ -159,8 +194,8 @@ impl<S: Schema> Future for LatestView<S> {
     type Output = Result<Snapshot<S>, ViewError>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let verdict = self.ticket.poll(context);
-        verdict.map(|verdict| self.outcome(verdict))
+        let verdict = self.any.ticket.poll(context);
+        verdict.map(|verdict| self.any.outcome(verdict).map(Snapshot::of))
     }
 }
 

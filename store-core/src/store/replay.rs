@@ -6,16 +6,17 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use proposer::{Change, HistoryError, Proposer, Version};
+use proposer::{Change, HistoryError, Version};
 
 use crate::commit::history::{After, Past};
 use crate::schema::changes::Changes;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
-use crate::schema::{AnyObject as _, Schema, kind_of};
-use crate::store::Store;
+use crate::schema::logged::Content;
+use crate::store::Core;
 use crate::wait::position::Position;
-use crate::watch::subscription::{EventBatch, Part};
-use crate::watch::{CannotTell, Watch};
+use crate::watch::any_subscription::{AnyBatch, Part};
+use crate::watch::any_watch::{AnyWatch, CannotTell};
 
 /// Size of each part in bytes: an eighth of a journal's log file. Reading a part scans its file from the beginning.
 const PART_BYTES: usize = 4 << 20;
@@ -34,18 +35,18 @@ pub(crate) enum Reach {
 }
 
 /// The past events that a watch has not received yet.
-pub(crate) struct Replay<S: Schema> {
-    watch: Watch<S>,
+pub(crate) struct Replay {
+    watch: AnyWatch,
     from: Position,
     reach: Reach,
     /// The last transaction that the watch's predicate has checked.
     last_checked: Version,
     /// The objects at `from`. Created when the log returns an update without its old object.
-    old_objects: Option<OldObjects<S>>,
+    old_objects: Option<OldObjects>,
 }
 
-impl<S: Schema> Replay<S> {
-    pub(crate) const fn new(watch: Watch<S>, from: Position, reach: Reach) -> Self {
+impl Replay {
+    pub(crate) const fn new(watch: AnyWatch, from: Position, reach: Reach) -> Self {
         Self {
             watch,
             from,
@@ -70,15 +71,15 @@ impl<S: Schema> Replay<S> {
     /// # Errors
     /// If neither memory nor the log reaches back that far, the watch needs an object that the log lacks, or the store has begun a new
     /// history.
-    pub(crate) fn next(&mut self, store: &Store<S>) -> Result<Part<S>, HistoryError> {
+    pub(crate) fn next(&mut self, store: &Core) -> Result<Part, HistoryError> {
         let live = store.subscribe(self.watch.clone());
         // Read the history only after subscribing, so that `live` receives all later commits.
-        let bytes_max = if store.shared().limits(&self.watch) {
+        let bytes_max = if store.shared.limits(&self.watch) {
             LIMITED_PART_BYTES
         } else {
             usize::MAX
         };
-        let in_memory = (store.shared().pipeline().history).after(self.from, bytes_max);
+        let in_memory = (store.shared.pipeline().history).after(self.from, bytes_max);
         let (past, mut live) = match in_memory {
             Err(HistoryError::Compacted { oldest, epoch, .. })
                 if self.reach == Reach::Log && self.from.is_of(epoch) =>
@@ -110,15 +111,15 @@ impl<S: Schema> Replay<S> {
             self.last_checked = at.version;
             match self.watch.select(&events) {
                 Ok(chosen) if chosen.is_empty() => {}
-                Ok(chosen) => batches.push_back(EventBatch::new(at, chosen)),
+                Ok(chosen) => batches.push_back(AnyBatch::new(at, chosen)),
                 Err(CannotTell) => return Err(self.gone_before(at.version, store)),
             }
         }
         if let Some(newest) = newest {
             if self.watch.has_bookmarks()
-                && batches.back().map(EventBatch::position) != Some(newest)
+                && batches.back().map(|batch| batch.position) != Some(newest)
             {
-                batches.push_back(EventBatch::new(newest, Arc::default()));
+                batches.push_back(AnyBatch::new(newest, Arc::default()));
             }
             // Keep the epoch: if a backup was restored meanwhile, the next read must fail.
             self.from.version = newest.version;
@@ -132,11 +133,10 @@ impl<S: Schema> Replay<S> {
     /// Reads the next part from the log. Adds old objects if earlier entries contain them.
     ///
     /// Leaves out a deletion if the log has only the object's tombstone, and the watch does not want that key.
-    fn read(&mut self, store: &Store<S>, through: Version) -> Result<Vec<Past<S>>, HistoryError> {
-        let (log, after) = (store.proposer(), self.from.version);
-        let changes = log
-            .first_changes_between(after, through, PART_BYTES)
-            .map_err(|error| self.completed(error, through))?;
+    fn read(&mut self, store: &Core, through: Version) -> Result<Vec<Past>, HistoryError> {
+        let after = self.from.version;
+        let changes = read_part(store, after, through);
+        let changes = changes.map_err(|error| self.completed(error, through))?;
         if changes.is_empty() {
             let what = format!("it has no entries between versions {after} and {through}");
             return Err(HistoryError::Failed(what));
@@ -147,9 +147,9 @@ impl<S: Schema> Replay<S> {
                 matches!(event, Event::Updated { old: None, .. }) || is_tombstone(event)
             })
         {
-            self.old_objects = Some(OldObjects::at(after, log));
+            self.old_objects = Some(OldObjects::at(after, store));
         }
-        let past = |change: Change<Changes<S>>| {
+        let past = |change: Change<Changes>| {
             let at = Position {
                 epoch: change.epoch,
                 version: change.version,
@@ -172,7 +172,7 @@ impl<S: Schema> Replay<S> {
     }
 
     /// Returns the error for a transaction of which the log has too little for this watch. The watch can resume after it.
-    fn gone_before(&self, oldest: Version, store: &Store<S>) -> HistoryError {
+    fn gone_before(&self, oldest: Version, store: &Core) -> HistoryError {
         let now = store.view().position();
         HistoryError::Compacted {
             asked: self.from.version,
@@ -198,27 +198,45 @@ impl<S: Schema> Replay<S> {
     }
 }
 
-/// Whether an event only has the tombstone of a deleted object.
-fn is_tombstone<S: Schema>(event: &Event<S>) -> bool {
-    let Event::Deleted(object) = event else {
-        return false;
+/// Returns the first transactions of a range from the log. It may have them as plain bytes.
+fn read_part(
+    store: &Core,
+    after: Version,
+    through: Version,
+) -> Result<Vec<Change<Changes>>, HistoryError> {
+    let decode = |change: Change| {
+        let Change { version, epoch, .. } = change;
+        let content = Content::of(store.shared.schema, &*change.payload).map_err(|error| {
+            HistoryError::Failed(format!("version {version} cannot be decoded: {error}"))
+        })?;
+        Ok(Change {
+            version,
+            epoch,
+            payload: content.changes,
+        })
     };
-    (kind_of::<S>(object).is_tombstone)(object)
+    let part = store.proposer.history(after, through, PART_BYTES)?;
+    part.into_iter().map(decode).collect()
+}
+
+/// Whether an event only has the tombstone of a deleted object.
+fn is_tombstone(event: &Event) -> bool {
+    matches!(event, Event::Deleted(object) if object.is_tombstone())
 }
 
 /// The kind and the key of an object.
 type ObjectId = (usize, Vec<u8>);
 
 /// The objects at some version, as far as the log contains them.
-struct OldObjects<S: Schema>(HashMap<ObjectId, S::Any>);
+struct OldObjects(HashMap<ObjectId, DynObject>);
 
-impl<S: Schema> OldObjects<S> {
+impl OldObjects {
     /// Reads the objects at a version from the log, which may not contain all of them.
-    fn at(version: Version, log: &impl Proposer<Changes<S>>) -> Self {
+    fn at(version: Version, store: &Core) -> Self {
         let mut old_objects = Self(HashMap::new());
         let mut reached = Version::ZERO;
         while reached < version {
-            match log.first_changes_between(reached, version, PART_BYTES) {
+            match read_part(store, reached, version) {
                 Ok(changes) if !changes.is_empty() => {
                     for change in changes {
                         for event in change.payload.iter() {
@@ -244,7 +262,7 @@ impl<S: Schema> OldObjects<S> {
 
     /// Applies an event, and returns it with its old object, if known. Returns `None` if the event only has the tombstone of an
     /// unknown object.
-    fn complete(&mut self, event: &Event<S>) -> Option<Event<S>> {
+    fn complete(&mut self, event: &Event) -> Option<Event> {
         let old = self.apply(event);
         Some(match event {
             Event::Updated { old: None, new } => Event::Updated {
@@ -257,9 +275,9 @@ impl<S: Schema> OldObjects<S> {
     }
 
     /// Applies an event, and returns the old object, if known.
-    fn apply(&mut self, event: &Event<S>) -> Option<S::Any> {
+    fn apply(&mut self, event: &Event) -> Option<DynObject> {
         let object = event.object();
-        let id: ObjectId = (object.ordinal(), (kind_of::<S>(object).key)(object));
+        let id: ObjectId = (object.ordinal(), object.key());
         match event {
             Event::Created(_) | Event::Updated { .. } => self.0.insert(id, object.clone()),
             Event::Deleted(_) => self.0.remove(&id),

@@ -3,10 +3,9 @@
 use std::io::Read;
 use std::sync::{Arc, PoisonError};
 
-use proposer::{
-    AbortReason, Epoch, Key, LogPosition, Payload as _, Proposer, RestoreError, Version,
-};
+use proposer::{AbortReason, Caller, Epoch, Key, LogPosition, Payload as _, RestoreError, Version};
 
+use crate::commit::draft::{Draft, Setting};
 use crate::commit::options::greatest_number;
 use crate::commit::quota::Intake;
 use crate::commit::write::WriteTx;
@@ -14,17 +13,22 @@ use crate::object::error::TransactionError;
 use crate::saved::check::{as_logged, read_backup};
 use crate::saved::inspection::{DroppedFields, Inspection};
 use crate::saved::too_large;
-use crate::schema::changes::Changes;
+use crate::schema::Schema;
 use crate::schema::codec::Record;
+use crate::schema::dyn_object::DynObject;
+use crate::schema::kind_def::Uniqueness;
+use crate::schema::logged::Logged;
+use crate::schema::records::Records;
 use crate::schema::tables::Tables;
-use crate::schema::{AnyObject as _, Schema};
-use crate::store::Store;
 use crate::store::restore_error::RestoreStateError;
-use crate::view::read::Read as _;
-use crate::view::snapshot::{Root, Snapshot};
+use crate::store::{Core, Store};
+use crate::view::snapshot::{AnySnapshot, Root, Snapshot};
 use crate::wait::sync::{Mutex, lock};
 
 type Amend<'a, S> = &'a dyn Fn(&WriteTx<'_, S>, &mut WriteTx<'_, S>) -> Result<(), String>;
+
+/// An [`Amend`] of any schema. It only reads the first draft.
+type AnyAmend<'a> = &'a dyn Fn(&mut Draft, &mut Draft) -> Result<(), String>;
 
 /// # Restoring
 impl<S: Schema> Store<S> {
@@ -55,7 +59,7 @@ impl<S: Schema> Store<S> {
     /// If the backup cannot be read, `from` goes on after its end, or the transaction is not committed. Also if the fencing token
     /// must leap, and a proposer with a [`Cluster`](proposer::Cluster) does not [raise its term](proposer::Quorum::raise_term).
     pub fn restore(&self, mut from: impl Read) -> Result<Version, RestoreStateError> {
-        self.restore_backup(&mut from, None)
+        self.core.restore(&mut from, None)
     }
 
     /// Like [`Store::restore`], for a backup that is encrypted with another key than this store's log.
@@ -67,7 +71,7 @@ impl<S: Schema> Store<S> {
         mut from: impl Read,
         key: &Key,
     ) -> Result<Version, RestoreStateError> {
-        self.restore_backup(&mut from, Some(key.clone()))
+        self.core.restore(&mut from, Some(key.clone()))
     }
 
     /// For `store-cli`: like [`Store::restore`], but first shows `confirm` the backup, and the fields that this program drops of it.
@@ -80,13 +84,8 @@ impl<S: Schema> Store<S> {
         inspection: Inspection,
         confirm: &mut dyn FnMut(&Snapshot<S>, &DroppedFields) -> bool,
     ) -> Result<Option<Version>, RestoreStateError> {
-        let dropped = std::sync::Mutex::default();
-        let inspect =
-            |object: &S::Any, record: &Record<'_>| inspection.count::<S>(object, record, &dropped);
-        let saved = Arc::new(self.read_saved(from, key, &inspect)?);
-        let dropped = dropped.into_inner().unwrap_or_else(PoisonError::into_inner);
-        let is_confirmed = confirm(&Snapshot::new(Arc::clone(&saved)), &dropped);
-        is_confirmed.then(|| self.restore_saved(&saved)).transpose()
+        let confirm = &mut |saved, dropped: &_| confirm(&Snapshot::of(saved), dropped);
+        self.core.restore_if(from, key, inspection, confirm)
     }
 
     /// For `stated`: like [`Store::restore`], but `amend` first edits the backup in its second argument. The first has the state that
@@ -97,9 +96,8 @@ impl<S: Schema> Store<S> {
         mut from: impl Read,
         amend: Amend<'_, S>,
     ) -> Result<Version, RestoreStateError> {
-        let saved = self.read_saved(&mut from, None, &|_, _| {})?;
-        let is_own = self.has_passed(saved.position);
-        self.replace(&saved.tables, saved.position, is_own, Some(amend))
+        let saved = self.core.read_saved(&mut from, None, &|_, _| {})?;
+        self.core.restore_saved(&saved, Some(&untyped(amend)))
     }
 
     /// Returns the state that [`Store::restore_amended`] would make of `saved` in place of `present`. Changes nothing.
@@ -110,79 +108,9 @@ impl<S: Schema> Store<S> {
         saved: &Snapshot<S>,
         amend: Amend<'_, S>,
     ) -> Result<Snapshot<S>, RestoreStateError> {
-        let position = present.log_position();
-        let present = self.draft(
-            present.tables_so_far(),
-            position.version.next(),
-            position.epoch,
-        );
-        let tables = self.amended(&present, saved.tables_so_far(), amend)?;
-        Ok(Snapshot::new(Arc::new(Root { position, tables })))
-    }
-
-    fn amended(
-        &self,
-        present: &WriteTx<'_, S>,
-        saved: &Tables<S>,
-        amend: Amend<'_, S>,
-    ) -> Result<Tables<S>, RestoreError> {
-        let mut draft = self.draft(saved, present.version(), present.epoch());
-        amend(present, &mut draft).map_err(RestoreError::Object)?;
-        Ok(draft.into_parts().0)
-    }
-
-    /// Returns a transaction that is never committed, so it has neither the log's limit nor the quota.
-    fn draft(&self, tables: &Tables<S>, version: Version, epoch: Epoch) -> WriteTx<'_, S> {
-        let shared = self.shared();
-        let (limits, integrity) = (shared.options.limits(None), shared.integrity.as_ref());
-        WriteTx::new(
-            tables.clone(),
-            version,
-            epoch,
-            self.now(),
-            limits,
-            integrity,
-            None,
-        )
-    }
-
-    fn restore_backup(
-        &self,
-        from: &mut dyn Read,
-        key: Option<Key>,
-    ) -> Result<Version, RestoreStateError> {
-        self.restore_saved(&self.read_saved(from, key, &|_, _| {})?)
-    }
-
-    /// Returns a backup, which shares its equal objects with the current state. The key defaults to that of the log.
-    fn read_saved(
-        &self,
-        from: &mut dyn Read,
-        key: Option<Key>,
-        inspect: &(dyn Fn(&S::Any, &Record<'_>) + Sync),
-    ) -> Result<Root<S>, RestoreStateError> {
-        self.check_process().map_err(TransactionError::Aborted)?;
-        let key = key.or_else(|| self.proposer().key());
-        let usage = self.shared().pipeline().usage();
-        let intake = usage.and_then(Intake::<S>::new).map(Mutex::new);
-        let view = self.partial_view();
-        let current = view.tables().0;
-        let keep = |object, record: Option<&Record<'_>>| {
-            record.inspect(|record| inspect(&object, record));
-            let object = current.deduplicate(object);
-            let is_needed = intake.as_ref().is_none_or(|it| lock(it).admits(&object));
-            is_needed.then_some(object)
-        };
-        let (saved, _) = read_backup::<S>(from, key.as_ref(), &keep)?;
-        match intake.and_then(|it| lock(&it).refusal()) {
-            Some(reason) => Err(TransactionError::Aborted(reason).into()),
-            None => Ok(saved),
-        }
-    }
-
-    fn restore_saved(&self, saved: &Root<S>) -> Result<Version, RestoreStateError> {
-        let is_own = self.has_passed(saved.position);
-        self.replace(&saved.tables, saved.position, is_own, None)
+        let (present, saved) = (&present.any.root, &saved.any.root.tables);
+        let preview = self.core.preview(present, saved, &untyped(amend))?;
+        Ok(Snapshot::of(AnySnapshot::new(Arc::new(preview))))
     }
 
     /// Replaces the whole state with objects from elsewhere, for example from another kind of store, like [`Store::restore`].
@@ -197,11 +125,52 @@ impl<S: Schema> Store<S> {
         version: Version,
         objects: impl IntoIterator<Item = S::Any>,
     ) -> Result<Version, RestoreStateError> {
-        let mut kinds = vec![Vec::new(); S::kinds().len()];
+        let objects = &mut objects.into_iter().map(Into::into);
+        self.core.restore_objects(version, objects)
+    }
+}
+
+fn untyped<S: Schema>(
+    amend: Amend<'_, S>,
+) -> impl Fn(&mut Draft, &mut Draft) -> Result<(), String> {
+    move |present, saved| amend(&WriteTx::of(present), &mut WriteTx::of(saved))
+}
+
+impl Core {
+    fn restore(&self, from: &mut dyn Read, key: Option<Key>) -> Result<Version, RestoreStateError> {
+        self.restore_saved(&self.read_saved(from, key, &|_, _| {})?, None)
+    }
+
+    fn restore_if(
+        &self,
+        from: &mut dyn Read,
+        key: Option<Key>,
+        inspection: Inspection,
+        confirm: &mut dyn FnMut(AnySnapshot, &DroppedFields) -> bool,
+    ) -> Result<Option<Version>, RestoreStateError> {
+        let dropped = std::sync::Mutex::default();
+        let inspect =
+            |object: &DynObject, record: &Record<'_>| inspection.count(object, record, &dropped);
+        let saved = Arc::new(self.read_saved(from, key, &inspect)?);
+        let dropped = dropped.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let is_confirmed = confirm(AnySnapshot::new(Arc::clone(&saved)), &dropped);
+        is_confirmed
+            .then(|| self.restore_saved(&saved, None))
+            .transpose()
+    }
+
+    fn restore_objects(
+        &self,
+        version: Version,
+        objects: &mut dyn Iterator<Item = DynObject>,
+    ) -> Result<Version, RestoreStateError> {
+        let schema = self.shared.schema;
+        let mut kinds = vec![Vec::new(); schema.kinds().len()];
         for object in objects {
-            kinds[object.ordinal()].push(as_logged::<S>(&object)?);
+            kinds[object.ordinal()].push(as_logged(&object)?);
         }
-        let tables = Tables::filled(&kinds, version).map_err(RestoreError::Object)?;
+        let tables = Tables::filled(schema.kinds(), &kinds, version, Uniqueness::Enforced);
+        let tables = tables.map_err(RestoreError::Object)?;
         let origin = LogPosition {
             version,
             ..LogPosition::default()
@@ -209,13 +178,84 @@ impl<S: Schema> Store<S> {
         self.replace(&tables, origin, false, None)
     }
 
+    fn preview(
+        &self,
+        present: &Root,
+        saved: &Tables,
+        amend: AnyAmend<'_>,
+    ) -> Result<Root, RestoreError> {
+        let position = present.position;
+        let present = &mut self.draft(&present.tables, position.version.next(), position.epoch);
+        let tables = self.amended(present, saved, amend)?;
+        Ok(Root { position, tables })
+    }
+
+    fn amended(
+        &self,
+        present: &mut Draft,
+        saved: &Tables,
+        amend: AnyAmend<'_>,
+    ) -> Result<Tables, RestoreError> {
+        let mut draft = self.draft(saved, present.setting.version, present.setting.epoch);
+        amend(present, &mut draft).map_err(RestoreError::Object)?;
+        Ok(draft.tables)
+    }
+
+    /// Returns a transaction that is never committed, so it has neither the log's limit nor the quota.
+    fn draft(&self, tables: &Tables, version: Version, epoch: Epoch) -> Draft {
+        let setting = Setting {
+            version,
+            epoch,
+            now: (self.shared.options.clock)(),
+            limits: self.shared.options.limits(None),
+            usage: None,
+            links: self.shared.schema.links(),
+        };
+        Draft::new(tables.clone(), setting, Records::default())
+    }
+
+    /// Returns a backup, which shares its equal objects with the current state. The key defaults to that of the log.
+    fn read_saved(
+        &self,
+        from: &mut dyn Read,
+        key: Option<Key>,
+        inspect: &(dyn Fn(&DynObject, &Record<'_>) + Sync),
+    ) -> Result<Root, RestoreStateError> {
+        self.check_process().map_err(TransactionError::Aborted)?;
+        let key = key.or_else(|| self.proposer.key());
+        let usage = self.shared.pipeline().usage();
+        let intake = usage.and_then(Intake::new).map(Mutex::new);
+        let view = self.shared.snapshot();
+        let current = view.tables();
+        let keep = |object, record: &Record<'_>| {
+            inspect(&object, record);
+            let object = current.deduplicate(object);
+            let is_needed = intake.as_ref().is_none_or(|it| lock(it).admits(&object));
+            is_needed.then_some(object)
+        };
+        let (saved, _) = read_backup(self.shared.schema, from, key.as_ref(), &keep)?;
+        match intake.and_then(|it| lock(&it).refusal()) {
+            Some(reason) => Err(TransactionError::Aborted(reason).into()),
+            None => Ok(saved),
+        }
+    }
+
+    fn restore_saved(
+        &self,
+        saved: &Root,
+        amend: Option<AnyAmend<'_>>,
+    ) -> Result<Version, RestoreStateError> {
+        let is_own = self.has_passed(saved.position);
+        self.replace(&saved.tables, saved.position, is_own, amend)
+    }
+
     /// Commits other tables in a new epoch. `is_own` says that their position is in this store's history.
     fn replace(
         &self,
-        tables: &Tables<S>,
+        tables: &Tables,
         saved: LogPosition,
         is_own: bool,
-        amend: Option<Amend<'_, S>>,
+        amend: Option<AnyAmend<'_>>,
     ) -> Result<Version, RestoreStateError> {
         self.check_process().map_err(TransactionError::Aborted)?;
         self.check_size(tables).map_err(TransactionError::Aborted)?;
@@ -227,15 +267,18 @@ impl<S: Schema> Store<S> {
         if !is_own && !open.leap(greatest_number(saved)) {
             return Err(too_large(saved.version).into());
         }
-        let amended = amend.map(|amend| self.amended(&open.tx, tables, amend));
-        let replaced = open
-            .tx
-            .replace_all(amended.transpose()?.as_ref().unwrap_or(tables));
+        let amended = amend.map(|amend| self.amended(&mut open.draft, tables, amend));
+        let amended = amended.transpose()?;
+        let replaced = open.draft.replace_all(amended.as_ref().unwrap_or(tables));
+        // The transaction has what it needs, and the commit may take long.
+        drop(amended);
         let pending = match replaced {
+            Err(_) => open.discard(),
+            Ok(()) if is_own => open.finish(Caller::Other),
             // The versions must leap even if no object differs.
-            Ok(()) if !is_own => open.propose().returning(replaced),
-            _ => open.finish(replaced),
+            Ok(()) => open.propose(Caller::Other),
         };
+        let pending = pending.returning(replaced);
         let restored = pending.wait().map_err(|error| match error {
             TransactionError::Rejected(what) => {
                 RestoreStateError::Saved(RestoreError::Object(what))
@@ -246,24 +289,25 @@ impl<S: Schema> Store<S> {
             }
         });
         // The replaced state would otherwise wait for the next transaction, or for the log's thread at the next election.
-        self.collect();
+        self.shared.collect();
         Ok(restored?.version)
     }
 
     /// Checks that the difference to these tables fits the quota, the cluster's log and the leader's disk. The transaction would notice the
     /// first two only after the term was raised, and a member stops if an entry does not fit on its disk.
-    fn check_size(&self, tables: &Tables<S>) -> Result<(), AbortReason> {
-        let Some(cluster) = self.cluster() else {
+    fn check_size(&self, tables: &Tables) -> Result<(), AbortReason> {
+        let Some(cluster) = self.proposer.cluster() else {
             return Ok(());
         };
-        let mut changes = Changes::from(self.view().tables_so_far().difference_to(tables));
+        let mut payload = Logged::of(self.view().root.tables.difference_to(tables));
+        let changes = &mut payload.content.changes;
         if changes.is_empty() {
             return Ok(());
         }
-        let (usage, size) = (self.shared().pipeline().usage(), &self.shared().size);
-        let growth = size.measure(&mut changes);
+        let (usage, size) = (self.shared.pipeline().usage(), &self.shared.size);
+        let growth = size.measure(changes, None);
         if let Some((usage, growth)) = usage.zip(growth)
-            && let Some(reason) = usage.refusal(&changes, growth)
+            && let Some(reason) = usage.refusal(changes, growth)
         {
             return Err(reason);
         }
@@ -276,17 +320,18 @@ impl<S: Schema> Store<S> {
             }
             cluster.check_room(size, state_bytes)
         };
-        check(changes.encoded_len()).or_else(|reason| {
+        let (bytes, is_large) = (changes.encoded_len(), changes.are_large());
+        check(bytes).or_else(|reason| {
             // The transaction uses tombstones in the same cases.
-            let is_shortened = changes.are_large() || changes.encoded_len() > max;
-            let shortened = is_shortened.then(|| changes.shortened()).flatten();
+            let is_shortened = is_large || bytes > max;
+            let shortened = is_shortened.then(|| payload.shortened()).flatten();
             shortened.map_or(Err(reason), |short| check(short.encoded_len()))
         })
     }
 
     /// Whether a position is known to be in this store's history.
     fn has_passed(&self, LogPosition { epoch, version, .. }: LogPosition) -> bool {
-        let (view, then) = (self.view(), self.shared().epochs.position(version));
-        version <= view.version() && (epoch == view.epoch() || epoch == then.epoch)
+        let (now, then) = (self.view().position(), self.shared.epochs.position(version));
+        version <= now.version && (epoch == now.epoch || epoch == then.epoch)
     }
 }

@@ -4,25 +4,23 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use proposer::{Epoch, HistoryError, Proposer, Version};
+use proposer::{Epoch, HistoryError, Version};
 
 use crate::schema::Schema;
-use crate::store::Store;
 use crate::store::replay::{Reach, Replay};
-use crate::view::snapshot::Snapshot;
+use crate::store::{Core, Store};
+use crate::view::snapshot::{AnySnapshot, Snapshot};
 use crate::wait::position::{Epochs, Position};
 use crate::watch::Watch;
-use crate::watch::subscription::{Live, Origin, Part, Source, Subscription, WatchEnd};
+use crate::watch::any_subscription::{AnySubscription, Live, Origin, Part, Source, WatchEnd};
+use crate::watch::any_watch::AnyWatch;
+use crate::watch::subscription::Subscription;
 
 /// # Watches that report their gaps
 impl<S: Schema> Store<S> {
     /// Watches all commits from now on. Prefer it to `Store::follow` if you need no snapshot, and want an error when you fall behind.
     pub fn watch(&self, watch: Watch<S>) -> Subscription<S> {
-        let source = match self.check_process() {
-            Ok(()) => Source::Live(self.subscribe(watch)),
-            Err(reason) => Source::Ended(WatchEnd::Failed(reason)),
-        };
-        Subscription::new(VecDeque::new(), source)
+        Subscription::of(self.core.watch(watch.any))
     }
 
     /// Returns the committed state, and a watch of all commits after it. Prefer it to `Store::follow` if a gap must be an error.
@@ -32,13 +30,8 @@ impl<S: Schema> Store<S> {
     /// Like [`Store::view`], it cannot wait for [a state](Snapshot::has_state). `Store::follow` waits for a state.
     #[must_use = "dropping the subscription ends the watch"]
     pub fn view_and_watch(&self, watch: Watch<S>) -> (Snapshot<S>, Subscription<S>) {
-        if self.check_process().is_err() {
-            return (self.view(), self.watch(watch));
-        }
-        let mut live = self.subscribe(watch);
-        let view = self.view();
-        live.skip_through(view.version());
-        (view, Subscription::new(VecDeque::new(), Source::Live(live)))
+        let (view, changes) = self.core.view_and_watch(watch.any);
+        (Snapshot::of(view), Subscription::of(changes))
     }
 
     /// Watches all commits after a position, past and future ones. Prefer it to `Follow::after` if a snapshot cannot replace missed
@@ -72,20 +65,56 @@ impl<S: Schema> Store<S> {
         position: impl Into<Position>,
         watch: Watch<S>,
     ) -> Result<Subscription<S>, HistoryError> {
-        self.replay(position.into(), watch, Reach::Log)
+        let changes = self.core.replay(position.into(), watch.any, Reach::Log);
+        changes.map(Subscription::of)
+    }
+
+    /// Returns the position of a version, for clients that resume a watch and do not know the epoch.
+    ///
+    /// # Errors
+    /// [`HistoryError::Compacted`] if the version is from before a restore. The client may have watched the store whose backup was
+    /// restored, where the same version belongs to another state. [`HistoryError::NoState`] if this member has no state.
+    ///
+    /// # Blocking
+    /// May read from disk.
+    pub fn position_of(&self, version: Version) -> Result<Position, HistoryError> {
+        self.core.position_of(version)
+    }
+}
+
+impl Core {
+    fn watch(&self, watch: AnyWatch) -> AnySubscription {
+        let source = match self.check_process() {
+            Ok(()) => Source::Live(self.subscribe(watch)),
+            Err(reason) => Source::Ended(WatchEnd::Failed(reason)),
+        };
+        AnySubscription::new(VecDeque::new(), source)
+    }
+
+    pub(super) fn view_and_watch(&self, watch: AnyWatch) -> (AnySnapshot, AnySubscription) {
+        if self.check_process().is_err() {
+            return (self.view(), self.watch(watch));
+        }
+        let mut live = self.subscribe(watch);
+        let view = self.view();
+        live.skip_through(view.position().version);
+        (
+            view,
+            AnySubscription::new(VecDeque::new(), Source::Live(live)),
+        )
     }
 
     pub(super) fn replay(
-        &self,
+        self: &Arc<Self>,
         from: Position,
-        watch: Watch<S>,
+        watch: AnyWatch,
         reach: Reach,
-    ) -> Result<Subscription<S>, HistoryError> {
+    ) -> Result<AnySubscription, HistoryError> {
         self.require_history()?;
         let mut replay = Replay::new(watch, from, reach);
         let Part { batches, live } = replay.next(self)?;
         let source = live.map_or_else(|| self.read_next(replay), Source::Live);
-        Ok(Subscription::new(batches, source))
+        Ok(AnySubscription::new(batches, source))
     }
 
     /// Fails without a state. `Compacted` would tell the caller to read the empty tables.
@@ -96,10 +125,10 @@ impl<S: Schema> Store<S> {
     }
 
     /// Returns a source that continues a replay. It does not keep the store open.
-    fn read_next(&self, mut replay: Replay<S>) -> Source<S> {
-        let store = self.downgrade();
+    fn read_next(self: &Arc<Self>, mut replay: Replay) -> Source {
+        let store = Arc::downgrade(self);
         Source::Past(Box::new(move || {
-            let store = store().ok_or(WatchEnd::Closed)?;
+            let store = store.upgrade().ok_or(WatchEnd::Closed)?;
             // A panic of the predicate ends only this watch, as in a commit.
             let next = catch_unwind(AssertUnwindSafe(|| replay.next(&store)));
             let part = next.map_err(|_| WatchEnd::Panicked {
@@ -112,38 +141,30 @@ impl<S: Schema> Store<S> {
         }))
     }
 
-    /// Returns the position of a version, for clients that resume a watch and do not know the epoch.
-    ///
-    /// # Errors
-    /// [`HistoryError::Compacted`] if the version is from before a restore. The client may have watched the store whose backup was
-    /// restored, where the same version belongs to another state. [`HistoryError::NoState`] if this member has no state.
-    ///
-    /// # Blocking
-    /// May read from disk.
-    pub fn position_of(&self, version: Version) -> Result<Position, HistoryError> {
+    fn position_of(&self, version: Version) -> Result<Position, HistoryError> {
         self.require_history()?;
-        let epochs = &self.shared().epochs;
+        let epochs = &self.shared.epochs;
         let mut position = epochs.position(version);
         if position.epoch == Epoch::ZERO {
             // The version was committed before the store was opened. Take the epoch of the next transaction from the log.
-            let next = self.proposer().changes_between(version, version.next());
+            let next = self.proposer.history(version, version.next(), usize::MAX);
             let next = next.ok().and_then(|next| next.into_iter().next());
             position.epoch = next.map_or(Epoch::ZERO, |next| next.epoch);
         }
-        if !position.is_of(self.view().epoch()) {
-            let past = self.shared().pipeline().history.after(position, 0);
+        if !position.is_of(self.view().position().epoch) {
+            let past = self.shared.pipeline().history.after(position, 0);
             past.map_err(|error| after_the_restore(error, position, epochs))?;
         }
         Ok(position)
     }
 
-    pub(crate) fn subscribe(&self, watch: Watch<S>) -> Live<S> {
+    pub(super) fn subscribe(&self, watch: AnyWatch) -> Live {
         let origin = Origin {
-            epochs: Arc::clone(&self.shared().epochs),
-            versions: Arc::clone(&self.shared().versions),
+            epochs: Arc::clone(&self.shared.epochs),
+            versions: Arc::clone(&self.shared.versions),
             takes_merged: watch.takes_merged,
         };
-        let subscriber = watch.subscribe(&self.shared().watchers);
+        let subscriber = watch.subscribe(&self.shared.watchers);
         Live { subscriber, origin }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use proposer::{LogPosition, Proposer};
+use proposer::LogPosition;
 
 use crate::object::error::NO_STATE;
 use crate::saved::progress::Progress;
@@ -27,7 +27,7 @@ impl<S: Schema> Store<S> {
     /// Also if this member [has no state](crate::Snapshot::has_state); nothing is written then.
     pub fn save(&self, out: impl Write) -> io::Result<LogPosition> {
         self.check_process().map_err(io::Error::other)?;
-        if self.proposer().key().is_some() {
+        if self.core.proposer.key().is_some() {
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, ENCRYPTED));
         }
         self.save_plain(out)
@@ -49,9 +49,14 @@ impl<S: Schema> Store<S> {
         mut tell: impl FnMut(Progress),
     ) -> io::Result<LogPosition> {
         self.check_process().map_err(io::Error::other)?;
-        if !self.has_state() {
+        if !self.core.has_state() {
             return Err(io::Error::other(NO_STATE));
         }
-        save(&self.view(), &self.shared().unchecked, &mut out, &mut tell)
+        save(
+            &self.core.view().root,
+            &self.core.shared.unchecked,
+            &mut out,
+            &mut tell,
+        )
     }
 }

@@ -5,13 +5,14 @@
 
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Poll;
 
-use proposer::{AbortReason, Cluster, Proposer, Term};
+use proposer::{AbortReason, Cluster, Term};
 
 use crate::schema::Schema;
-use crate::store::Store;
+use crate::store::{Core, Store};
 use crate::wait::wait_for::{Closed, StateArrival};
 
 /// # Leadership
@@ -25,9 +26,7 @@ impl<S: Schema> Store<S> {
     /// A transaction is proposed only in the term in which it has begun. So its closure can call this method to limit it to one term.
     #[must_use]
     pub fn leading_term(&self) -> Option<Term> {
-        self.check_process().ok()?;
-        let own = self.shared().pipeline().fencing_token()?;
-        self.cluster().map_or(Some(own), Cluster::leading_term)
+        self.core.leading_term()
     }
 
     /// Waits until [`Store::leading_term`] differs from `known`, and returns it. Works with any executor.
@@ -41,7 +40,7 @@ impl<S: Schema> Store<S> {
         self.check_process().map_err(|reason| Closed { reason })?;
         loop {
             // Subscribe before the check, so that no change is missed.
-            let changed = self.next_change();
+            let changed = self.core.next_change();
             let term = self.leading_term();
             if term != known {
                 return Ok(term);
@@ -54,30 +53,41 @@ impl<S: Schema> Store<S> {
     /// [`Store::leading_term`].
     #[must_use]
     pub fn cluster(&self) -> Option<&dyn Cluster> {
-        self.inner.proposer.cluster()
+        self.core.proposer.cluster()
+    }
+}
+
+impl Core {
+    fn leading_term(&self) -> Option<Term> {
+        self.check_process().ok()?;
+        let own = self.shared.pipeline().fencing_token()?;
+        self.proposer
+            .cluster()
+            .map_or(Some(own), Cluster::leading_term)
     }
 
     /// Once this is true, it stays true, and every later snapshot has a state.
+    #[inline]
     pub(crate) fn has_state(&self) -> bool {
-        self.inner.has_state.load(Ordering::Acquire) || self.ask_for_state()
+        self.has_state.load(Ordering::Acquire) || self.ask_for_state()
     }
 
     #[cold]
     fn ask_for_state(&self) -> bool {
-        let own = || self.shared().standing.has_state();
-        let has_state = self.cluster().map_or_else(own, Cluster::has_state);
-        self.inner.has_state.fetch_or(has_state, Ordering::Release);
+        let own = || self.shared.standing.has_state();
+        let has_state = self.proposer.cluster().map_or_else(own, Cluster::has_state);
+        self.has_state.fetch_or(has_state, Ordering::Release);
         has_state
     }
 
     /// Returns a future that waits for the first state. It does not keep the store open.
-    pub(super) fn state_arrival(&self) -> StateArrival {
-        let store = self.downgrade();
+    pub(super) fn state_arrival(self: &Arc<Self>) -> StateArrival {
+        let store = Arc::downgrade(self);
         Box::pin(async move {
             loop {
                 let changed = {
                     let reason = AbortReason::Stopped;
-                    let store = store().ok_or(Closed { reason })?;
+                    let store = store.upgrade().ok_or(Closed { reason })?;
                     // Subscribe before the check, so that no change is missed.
                     let changed = store.next_change();
                     if store.has_state() {
@@ -91,9 +101,9 @@ impl<S: Schema> Store<S> {
     }
 
     /// Returns a future that completes when the term or having a state may have changed since this call. It fails when the log has ended.
-    fn next_change(&self) -> impl Future<Output = Result<(), Closed>> + Send + use<S> {
-        let mut own = self.shared().standing.next_change();
-        let mut of_cluster = self.cluster().map(Cluster::changed);
+    fn next_change(&self) -> impl Future<Output = Result<(), Closed>> + Send + use<> {
+        let mut own = self.shared.standing.next_change();
+        let mut of_cluster = self.proposer.cluster().map(Cluster::changed);
         // The end of the log comes first, because the future of a stopped cluster may be ready for ever.
         poll_fn(
             move |context| match (Pin::new(&mut own).poll(context), &mut of_cluster) {

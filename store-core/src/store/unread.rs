@@ -21,7 +21,7 @@ impl<S: Schema> Store<S> {
     ///
     /// Choose at least twice [`in_flight_bytes_max`](crate::StoreOptions::in_flight_bytes_max), because that much can commit in a burst.
     pub fn set_unread_bytes_max(&self, bytes: usize) {
-        self.shared().pipeline().unread_bytes_max = bytes;
+        self.core.shared.pipeline().unread_bytes_max = bytes;
     }
 
     /// Returns the size of the transactions that count towards [that limit](Store::set_unread_bytes_max), including the largest one. `None`
@@ -32,14 +32,14 @@ impl<S: Schema> Store<S> {
     #[doc(hidden)]
     #[must_use]
     pub fn unread_bytes(&self) -> Option<usize> {
-        let quota = self.shared().pipeline().quota;
-        quota.map(|_| self.shared().unread_bytes())
+        let quota = self.core.shared.pipeline().quota;
+        quota.map(|_| self.core.shared.unread_bytes())
     }
 
     /// For `store-inspect`: lends a value that keeps the snapshot of a version alive. With a quota, the store drops the oldest such values
     /// when the removed objects that they keep exceed half of [that limit](Store::set_unread_bytes_max).
     #[doc(hidden)]
     pub fn lend<T: Send + 'static>(&self, version: Version, value: T) -> Loan<T> {
-        self.shared().lend(version, value)
+        self.core.shared.lend(version, value)
     }
 }

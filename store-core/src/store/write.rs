@@ -3,15 +3,15 @@
 use std::future::poll_fn;
 use std::time::SystemTime;
 
-use proposer::Proposer;
+use proposer::Caller;
 
-use crate::commit::store_state::Turn;
+use crate::commit::store_state::{Locked, PlaceInLine};
 use crate::commit::timer::Operation;
 use crate::commit::transaction::OpenTransaction;
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::schema::Schema;
-use crate::store::Store;
+use crate::store::{Core, Store};
 use crate::wait::pending::{Committed, Pending};
 
 /// # Writing
@@ -49,16 +49,9 @@ impl<S: Schema> Store<S> {
         &self,
         mut transaction: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
-        let _timer = self.inner.shared.options.timer(Operation::Update);
-        let mut attempt = || {
-            let mut pending = None;
-            let submit = &mut || pending = Some(self.submit(&mut transaction));
-            self.proposer().commit_on_this_thread(submit);
-            pending
-                .expect("a transaction because the log must call `submit`")
-                .wait()
-        };
-        for _ in 1..self.inner.shared.options.attempts_max {
+        let _timer = self.core.shared.options.timer(Operation::Update);
+        let mut attempt = || self.submit_as(Caller::Blocking, &mut transaction).wait();
+        for _ in 1..self.core.shared.options.attempts_max {
             let end = attempt();
             if !is_transient(&end) {
                 return end;
@@ -107,8 +100,8 @@ impl<S: Schema> Store<S> {
         &self,
         mut transaction: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
-        let _timer = self.inner.shared.options.timer(Operation::Update);
-        for _ in 1..self.inner.shared.options.attempts_max {
+        let _timer = self.core.shared.options.timer(Operation::Update);
+        for _ in 1..self.core.shared.options.attempts_max {
             let end = self.submit_async(&mut transaction).await;
             if !is_transient(&end) {
                 return end;
@@ -131,8 +124,16 @@ impl<S: Schema> Store<S> {
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Pending<T, E> {
+        self.submit_as(Caller::Other, transaction)
+    }
+
+    fn submit_as<T, E>(
+        &self,
+        caller: Caller,
+        transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Pending<T, E> {
         match self.check_process() {
-            Ok(()) => self.begin().run(transaction),
+            Ok(()) => self.core.begin().run(caller, transaction),
             Err(reason) => Pending::aborted(reason),
         }
     }
@@ -143,23 +144,28 @@ impl<S: Schema> Store<S> {
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
         self.check_process().map_err(TransactionError::Aborted)?;
-        let mut turn = Turn::new(self.shared());
-        let locked = poll_fn(|context| turn.poll_lock_writer(context)).await;
-        let pending =
-            OpenTransaction::begin(self.shared(), self.proposer(), locked).run(transaction);
-        drop(turn);
+        let mut place = PlaceInLine::new(&self.core.shared);
+        let locked = poll_fn(|context| place.poll_lock_writer(context)).await;
+        let pending = self.core.begin_with(locked).run(Caller::Other, transaction);
+        drop(place);
         pending.await
-    }
-
-    /// Waits for room, takes the writer lock, and begins a transaction on the tip. The caller has checked the process.
-    pub(crate) fn begin(&self) -> OpenTransaction<'_, S> {
-        OpenTransaction::begin(self.shared(), self.proposer(), self.shared().lock_writer())
     }
 
     /// Returns the time of the store's [clock](crate::StoreOptions::clock). Inside a transaction, use [`WriteTx::now`].
     #[must_use]
     pub fn now(&self) -> SystemTime {
-        (self.inner.shared.options.clock)()
+        (self.core.shared.options.clock)()
+    }
+}
+
+impl Core {
+    /// Waits for room, takes the writer lock, and begins a transaction on the tip. The caller has checked the process.
+    pub(super) fn begin(&self) -> OpenTransaction<'_> {
+        self.begin_with(self.shared.lock_writer())
+    }
+
+    fn begin_with<'a>(&'a self, locked: Locked<'a>) -> OpenTransaction<'a> {
+        OpenTransaction::begin(&self.shared, &*self.proposer, &self.limits, locked)
     }
 }
 

@@ -49,7 +49,7 @@ impl<S: Schema> Snapshot<S> {
     #[must_use]
     pub fn find_owned<O: Kind<S>>(&self, query: impl Into<Limited<O>>) -> OwnedRows<O, S> {
         let wanted = query.into();
-        let plan = ScanPlan::of(self.tables().0.get::<O>(), &wanted.query);
+        let plan = ScanPlan::of(self.tables().table::<O>(), &wanted.query);
         OwnedRows {
             view: self.clone(),
             reader: Box::new(Reader::new(plan, &wanted)),
@@ -68,7 +68,7 @@ impl<O: Kind<S>, S: Schema> OwnedRows<O, S> {
 
     #[inline(never)]
     fn fetch(&mut self) {
-        let (table, reader) = (self.view.tables().0.get::<O>(), &mut self.reader);
+        let (table, reader) = (self.view.tables().table::<O>(), &mut self.reader);
         let (mut walk, mut batch) = (self.mark.take().map(Walk::resume), [None; BATCH]);
         // A portion reads as many entries as all before it, so a caller that stops early wastes at most as much as it has used.
         let end = reader.pass.work.entries + reader.pass.work.entries.min(PORTION_MAX);

@@ -10,9 +10,10 @@ use crate::object::key::{Key, PrefixKey};
 use crate::object::query::Query;
 use crate::object::query::limited::Limited;
 use crate::object::reference::ReferenceError;
+use crate::schema::Schema;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::kind::Kind;
 use crate::schema::tables::StateView;
-use crate::schema::{Schema, links};
 use crate::view::groups::Groups;
 use crate::view::key_page::KeyPage;
 use crate::view::pagination::PageError;
@@ -34,7 +35,7 @@ pub trait Read: sealed::Sealed {
     /// # Complexity
     /// O(log n). Copies nothing.
     fn get<O: Kind<Self::Schema>>(&self, key: &O::Key) -> Option<&Arc<O>> {
-        self.tables().0.get::<O>().get(key)
+        self.tables().table::<O>().get(key)
     }
 
     /// Returns the objects that match a query.
@@ -43,7 +44,7 @@ pub trait Read: sealed::Sealed {
     /// If the query uses an index that [`Object::indexes`](crate::Object::indexes) does not list.
     #[inline]
     fn find<O: Kind<Self::Schema>>(&self, query: impl Into<Limited<O>>) -> Rows<'_, O> {
-        self.tables().0.get::<O>().find(query)
+        self.tables().table::<O>().find(query)
     }
 
     /// Returns one page of a query's result, in the order of the primary keys: the first page, or the one after a token.
@@ -88,7 +89,7 @@ pub trait Read: sealed::Sealed {
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
         self.require_state()?;
-        self.tables().0.get::<O>().page_after(query, size, token)
+        self.tables().table::<O>().page_after(query, size, token)
     }
 
     /// Like [`Read::page_after`], but for any query, and in the order of [`Read::find`].
@@ -112,7 +113,7 @@ pub trait Read: sealed::Sealed {
         token: Option<&str>,
     ) -> Result<KeyPage<O>, PageError> {
         self.require_state()?;
-        self.tables().0.get::<O>().page_by_index(query, size, token)
+        self.tables().table::<O>().page_by_index(query, size, token)
     }
 
     /// Returns the objects whose key in `index` is the longest one that is a prefix of `text`. For example, with the
@@ -125,7 +126,7 @@ pub trait Read: sealed::Sealed {
         index: &Index<O, K>,
         text: &K,
     ) -> Rows<'_, O> {
-        let table = self.tables().0.get::<O>();
+        let table = self.tables().table::<O>();
         table.find_longest_prefix(index, text)
     }
 
@@ -137,12 +138,15 @@ pub trait Read: sealed::Sealed {
     /// # Complexity
     /// Reads the whole table.
     fn dangling_references<O: Kind<Self::Schema>>(&self) -> Vec<(Arc<O>, ReferenceError)> {
-        links::dangling(self.tables().0, O::ORDINAL, self.find(Query::all()))
+        let (tables, links) = (self.tables().0, Self::Schema::def().links());
+        let dangling = links.map_or_default(|links| links.dangling(tables, O::ORDINAL));
+        let typed = |(object, error): (DynObject, _)| (Arc::clone(object.typed()), error);
+        dangling.into_iter().map(typed).collect()
     }
 
     /// Returns the memory that a table uses, not counting its objects.
     fn memory<O: Kind<Self::Schema>>(&self) -> TableMemory {
-        self.tables().0.get::<O>().memory()
+        self.tables().table::<O>().memory()
     }
 
     /// Returns the number of objects that match a query.
@@ -150,7 +154,7 @@ pub trait Read: sealed::Sealed {
     /// # Complexity
     /// O(log n) for one key of an index, and for most ranges; see [`Table::count`](crate::Table::count).
     fn count<O: Kind<Self::Schema>>(&self, query: impl Into<Limited<O>>) -> usize {
-        self.tables().0.get::<O>().count(query)
+        self.tables().table::<O>().count(query)
     }
 
     /// Returns the distinct keys that an index has in a range, each with its number of objects. This is `GROUP BY` and `DISTINCT`. The keys
@@ -184,7 +188,7 @@ pub trait Read: sealed::Sealed {
     where
         K: Key + ToOwned<Owned: Key + Send + Sync> + ?Sized + 'k,
     {
-        Groups::new::<K>(self.tables().0.get::<O>(), index, range, K::to_owned)
+        Groups::new::<K>(self.tables().table::<O>(), index, range, K::to_owned)
     }
 
     /// Like [`Read::groups`], for the first part of a compound index. An object with several keys counts once for each of them.
@@ -200,12 +204,12 @@ pub trait Read: sealed::Sealed {
         K: Key + FirstPart<First: Clone + Send + Sync + 'k>,
     {
         let first = |key: &K| key.first_part().clone();
-        Groups::new::<K::First>(self.tables().0.get::<O>(), index, range, first)
+        Groups::new::<K::First>(self.tables().table::<O>(), index, range, first)
     }
 
     /// Returns the number of objects in a table, without reading them.
     fn len<O: Kind<Self::Schema>>(&self) -> usize {
-        self.tables().0.get::<O>().len()
+        self.tables().table::<O>().len()
     }
 
     /// Whether a table is empty.
@@ -218,7 +222,7 @@ impl<S: Schema> Read for StateView<'_, S> {
     type Schema = S;
 
     fn tables(&self) -> StateView<'_, S> {
-        StateView(self.0)
+        StateView::of(self.0)
     }
 }
 

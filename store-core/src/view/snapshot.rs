@@ -1,10 +1,10 @@
 //! Snapshots: immutable views of every table at one version.
 
 use std::fmt;
+use std::marker::PhantomData;
 
 use proposer::{Epoch, LogPosition, Version};
 
-use crate::engine::Share;
 use crate::schema::Schema;
 use crate::schema::tables::{StateView, Tables};
 use crate::view::pagination::PageError;
@@ -14,9 +14,57 @@ use crate::wait::position::Position;
 use crate::wait::published::Handle;
 
 /// The state at one version.
-pub(crate) struct Root<S: Schema> {
+pub(crate) struct Root {
     pub(crate) position: LogPosition,
-    pub(crate) tables: Tables<S>,
+    pub(crate) tables: Tables,
+}
+
+/// A [`Snapshot`] of any schema.
+#[derive(Clone)]
+pub(crate) struct AnySnapshot {
+    pub(crate) root: Handle<Root>,
+    pub(crate) has_state: bool,
+}
+
+impl AnySnapshot {
+    pub(crate) fn new(root: impl Into<Handle<Root>>) -> Self {
+        Self {
+            root: root.into(),
+            has_state: true,
+        }
+    }
+
+    /// Returns the tables for a query, which panics without a state.
+    #[inline]
+    pub(crate) fn tables(&self) -> &Tables {
+        if !self.has_state {
+            refuse_query();
+        }
+        &self.root.tables
+    }
+
+    pub(crate) fn position(&self) -> Position {
+        self.root.position.into()
+    }
+
+    pub(crate) fn table_sizes(&self) -> impl Iterator<Item = (&'static str, usize)> {
+        let tables = self.root.tables.iter().filter(|_| self.has_state);
+        tables.map(|table| (table.name(), table.len()))
+    }
+}
+
+impl fmt::Debug for AnySnapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut out = f.debug_struct("Snapshot");
+        out.field("version", &self.root.position.version.get());
+        if !self.has_state {
+            out.field("has_state", &false);
+        }
+        for table in self.root.tables.iter() {
+            out.field(table.name(), &table.len());
+        }
+        out.finish()
+    }
 }
 
 /// An immutable view of all tables at one version.
@@ -37,21 +85,16 @@ pub(crate) struct Root<S: Schema> {
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
 pub struct Snapshot<S: Schema> {
-    root: Handle<Root<S>>,
-    has_state: bool,
+    pub(crate) any: AnySnapshot,
+    schema: PhantomData<fn() -> S>,
 }
 
 impl<S: Schema> Snapshot<S> {
-    pub(crate) fn new(root: impl Into<Handle<Root<S>>>) -> Self {
+    pub(crate) const fn of(any: AnySnapshot) -> Self {
         Self {
-            root: root.into(),
-            has_state: true,
+            any,
+            schema: PhantomData,
         }
-    }
-
-    pub(crate) const fn with_state(mut self, has_state: bool) -> Self {
-        self.has_state = has_state;
-        self
     }
 
     /// Whether this is a state of the store, although perhaps an old one.
@@ -62,37 +105,25 @@ impl<S: Schema> Snapshot<S> {
     /// Until then, its tables are empty or incomplete, so queries panic. [`Store::try_view`](crate::Store::try_view) returns an error instead.
     #[must_use]
     pub const fn has_state(&self) -> bool {
-        self.has_state
-    }
-
-    /// Returns the tables, even without a state.
-    pub(crate) fn tables_so_far(&self) -> &Tables<S> {
-        &self.root.tables
-    }
-
-    pub(crate) fn log_position(&self) -> LogPosition {
-        self.root.position
+        self.any.has_state
     }
 
     /// Returns the version of this state.
     #[must_use]
     pub fn version(&self) -> Version {
-        self.root.position.version
+        self.any.root.position.version
     }
 
     /// Returns the epoch of the history that the version belongs to.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
-        self.root.position.epoch
+        self.any.root.position.epoch
     }
 
     /// Returns the position from which a watch must resume to continue after this state.
     #[must_use]
     pub fn position(&self) -> Position {
-        Position {
-            epoch: self.epoch(),
-            version: self.version(),
-        }
+        self.any.position()
     }
 
     /// Calls `visit` with every object: table by table in schema order, by primary key within a table.
@@ -100,22 +131,18 @@ impl<S: Schema> Snapshot<S> {
     /// # Panics
     /// Without [a state](Snapshot::has_state).
     pub fn for_each(&self, mut visit: impl FnMut(S::Any)) {
-        for kind in S::kinds() {
-            (kind.scan)(self.tables().0, Share::ALL, &mut visit);
-        }
+        self.any.tables().for_each(&mut |object| {
+            visit(
+                object
+                    .to_any::<S>()
+                    .expect("a snapshot has the tables of its schema"),
+            );
+        });
     }
 
     /// Returns the name and the number of objects of each table, in schema order. Without [a state](Snapshot::has_state), it returns no table.
     pub fn table_sizes(&self) -> impl Iterator<Item = (&'static str, usize)> {
-        S::kinds()
-            .iter()
-            .filter(|_| self.has_state)
-            .map(|kind| (kind.table(), (kind.len)(&self.root.tables)))
-    }
-
-    /// Returns the total number of objects.
-    pub(crate) fn objects(&self) -> u64 {
-        self.root.tables.objects() as u64
+        self.any.table_sizes()
     }
 
     /// Checks the invariants of all tables by reading everything.
@@ -123,17 +150,7 @@ impl<S: Schema> Snapshot<S> {
     /// # Panics
     /// If an invariant does not hold. The message names it.
     pub fn check_invariants(&self) {
-        for kind in S::kinds() {
-            (kind.check)(&self.root.tables);
-        }
-        assert_eq!(
-            self.root.tables.objects(),
-            S::kinds()
-                .iter()
-                .map(|kind| (kind.len)(&self.root.tables))
-                .sum(),
-            "the number of objects is the sum of all tables"
-        );
+        self.any.root.tables.check_invariants();
     }
 }
 
@@ -142,10 +159,7 @@ impl<S: Schema> Read for Snapshot<S> {
 
     #[inline]
     fn tables(&self) -> StateView<'_, S> {
-        if !self.has_state {
-            refuse_query();
-        }
-        StateView(&self.root.tables)
+        StateView::of(self.any.tables())
     }
 }
 
@@ -159,26 +173,18 @@ fn refuse_query() -> ! {
 
 impl<S: Schema> Sealed for Snapshot<S> {
     fn require_state(&self) -> Result<(), PageError> {
-        self.has_state.then_some(()).ok_or(PageError::NoState)
+        self.has_state().then_some(()).ok_or(PageError::NoState)
     }
 }
 
 impl<S: Schema> Clone for Snapshot<S> {
     fn clone(&self) -> Self {
-        Self::new(self.root.clone()).with_state(self.has_state)
+        Self::of(self.any.clone())
     }
 }
 
 impl<S: Schema> fmt::Debug for Snapshot<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = f.debug_struct("Snapshot");
-        out.field("version", &self.version().get());
-        if !self.has_state {
-            out.field("has_state", &false);
-        }
-        for kind in S::kinds() {
-            out.field(kind.table(), &(kind.len)(&self.root.tables));
-        }
-        out.finish()
+        self.any.fmt(f)
     }
 }

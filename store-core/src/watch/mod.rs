@@ -1,5 +1,7 @@
 //! Watches: which events a subscription receives.
 
+pub(crate) mod any_subscription;
+pub(crate) mod any_watch;
 pub(crate) mod matching;
 mod predicate;
 pub(crate) mod result_change;
@@ -10,21 +12,14 @@ pub(crate) mod subscription;
 
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::{Arc, OnceLock};
-
-use watch_queue::{Options, Queue, Subscriber, TopicSet};
 
 use crate::object::query::Query;
 use crate::object::query::condition::Condition;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::schema::kind::Kind;
-use crate::watch::matching::{Known, Match};
-use crate::watch::predicate::{Accept, AnyOf, Filtered, OfQuery, ask};
-use crate::watch::selection::Selection;
-
-/// A past transaction has a change of which the store cannot tell whether it matches a watch.
-pub(crate) struct CannotTell;
+use crate::watch::any_watch::{AnyWatch, BOOKMARKS_EVERY};
+use crate::watch::matching::Match;
 
 /// Selects the events that a subscription receives: those of a table, of an object, or of a query.
 ///
@@ -48,12 +43,8 @@ pub(crate) struct CannotTell;
 /// the store and start watches, but must not change or close the store, because the committing thread would deadlock. A predicate
 /// that tries this panics, and its watch ends with [`WatchEnd::Panicked`](crate::WatchEnd::Panicked).
 pub struct Watch<S: Schema> {
-    selection: Selection,
-    accept: Accept<S>,
-    bookmarks_every: Option<u32>,
-    capacity: Option<usize>,
-    is_limited_in_bytes: bool,
-    pub(crate) takes_merged: bool,
+    pub(crate) any: AnyWatch,
+    schema: PhantomData<fn() -> S>,
 }
 
 impl<S: Schema> Watch<S> {
@@ -62,12 +53,12 @@ impl<S: Schema> Watch<S> {
     /// The history in memory reaches back this far only if these commits fit into
     /// [`history_bytes_max`](crate::StoreOptions::history_bytes_max). By default, that allows 256 KiB for each. With larger transactions,
     /// use [`Watch::with_bookmarks_every`].
-    pub const BOOKMARKS_EVERY: u32 = 256;
+    pub const BOOKMARKS_EVERY: u32 = BOOKMARKS_EVERY;
 
     /// Matches every change.
     #[must_use]
     pub const fn everything() -> Self {
-        Self::of(Selection::EVERYTHING, None)
+        Self::of(AnyWatch::everything())
     }
 
     /// Matches every change in the table of `O`.
@@ -102,10 +93,9 @@ impl<S: Schema> Watch<S> {
         reason = "a query is made for one call"
     )]
     pub fn query<O: Kind<S>>(query: Query<O>) -> Self {
-        let selection = Selection::of(O::ORDINAL, O::table(), &query.plan);
+        let kind = O::object_type().kind();
         let condition = Condition::of(O::table(), &query.plan, query.filters());
-        let accept = OfQuery::<O>(condition, PhantomData);
-        Self::of(selection, Some(Arc::new(accept)))
+        Self::of(AnyWatch::query(kind, &query.plan, condition))
     }
 
     /// Matches every change that any of these watches matches. Each event is received once.
@@ -117,36 +107,8 @@ impl<S: Schema> Watch<S> {
     /// Like [`Query::any_of`]: a change is looked up among the keys and ranges of the watches, and only those are checked that it meets.
     #[must_use]
     pub fn any_of(watches: impl IntoIterator<Item = Self>) -> Self {
-        let mut selection = Selection::NOTHING;
-        let mut accepts = Vec::new();
-        let (mut bookmarks_every, mut capacity, mut is_limited_in_bytes) = (None, None, true);
-        let mut takes_merged = true;
-        for watch in watches {
-            takes_merged &= watch.takes_merged;
-            is_limited_in_bytes &= watch.is_limited_in_bytes;
-            bookmarks_every = bookmarks_every
-                .into_iter()
-                .chain(watch.bookmarks_every)
-                .min();
-            capacity = capacity.max(
-                watch
-                    .capacity
-                    .or(Some(Options::<Event<S>>::CAPACITY_DEFAULT)),
-            );
-            selection.add(watch.selection);
-            accepts.push(watch.accept);
-        }
-        let accept = AnyOf {
-            operands: accepts,
-            list: OnceLock::new(),
-        };
-        Self {
-            bookmarks_every,
-            capacity,
-            is_limited_in_bytes,
-            takes_merged,
-            ..Self::of(selection, Some(Arc::new(accept)))
-        }
+        let watches = &mut watches.into_iter().map(|watch| watch.any);
+        Self::of(AnyWatch::any_of(watches))
     }
 
     /// Keeps only the changes that the predicate accepts.
@@ -154,12 +116,12 @@ impl<S: Schema> Watch<S> {
     /// If the predicate refuses an update whose old object is unknown, it might have accepted the whole update. So the watch cannot resume
     /// from before that update. If the predicate does not look at old objects, use [`Watch::filter_ignoring_old`].
     #[must_use]
-    pub fn filter(self, accept: impl Fn(&Event<S>) -> bool + Send + Sync + 'static) -> Self {
-        self.and(move |event| match event {
+    pub fn filter(self, accept: impl Fn(&Event) -> bool + Send + Sync + 'static) -> Self {
+        Self::of(self.any.and(move |event| match event {
             _ if accept(event) => Match::Yes,
             Event::Updated { old: None, .. } => Match::Unknown,
             _ => Match::No,
-        })
+        }))
     }
 
     /// Like [`Watch::filter`], for a predicate whose answer does not depend on the old object of an update. So the watch can also resume
@@ -167,15 +129,9 @@ impl<S: Schema> Watch<S> {
     #[must_use]
     pub fn filter_ignoring_old(
         self,
-        accept: impl Fn(&Event<S>) -> bool + Send + Sync + 'static,
+        accept: impl Fn(&Event) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.and(move |event| accept(event).into())
-    }
-
-    fn and(mut self, then: impl Fn(&Event<S>) -> Match + Send + Sync + 'static) -> Self {
-        self.selection.is_exact = false;
-        self.accept = Some(Arc::new(Filtered(self.accept.take(), then)));
-        self
+        Self::of(self.any.and(move |event| accept(event).into()))
     }
 
     /// Adds bookmarks: empty batches that only report the current position. So even a watch without matching events can resume
@@ -193,7 +149,7 @@ impl<S: Schema> Watch<S> {
     /// Adds one bookmark per `commits` commits, rounded up to a power of two, at most 65 536.
     #[must_use]
     pub const fn with_bookmarks_every(mut self, commits: u32) -> Self {
-        self.bookmarks_every = Some(commits);
+        self.any.bookmarks_every = Some(commits);
         self
     }
 
@@ -201,7 +157,7 @@ impl<S: Schema> Watch<S> {
     /// [`WatchEnd::Lagged`](crate::WatchEnd::Lagged) where its replica has skipped transactions.
     #[must_use]
     pub const fn with_merged_batches(mut self) -> Self {
-        self.takes_merged = true;
+        self.any.takes_merged = true;
         self
     }
 
@@ -210,96 +166,34 @@ impl<S: Schema> Watch<S> {
     /// The watch is then exempt from the [limit in bytes](crate::Store::set_unread_bytes_max), so its buffer can keep any amount of memory.
     #[must_use]
     pub const fn with_capacity(mut self, transactions: usize) -> Self {
-        (self.capacity, self.is_limited_in_bytes) = (Some(transactions), false);
+        self.any.capacity = Some(transactions);
+        self.any.is_limited_in_bytes = false;
         self
     }
 
     /// Applies the [limit in bytes](crate::Store::set_unread_bytes_max) again after [`Watch::with_capacity`].
     #[must_use]
     pub const fn limited_in_bytes(mut self) -> Self {
-        self.is_limited_in_bytes = true;
+        self.any.is_limited_in_bytes = true;
         self
     }
 
-    pub(crate) const fn is_limited_in_bytes(&self) -> bool {
-        self.is_limited_in_bytes
-    }
-
-    const fn of(selection: Selection, accept: Accept<S>) -> Self {
+    const fn of(any: AnyWatch) -> Self {
         Self {
-            selection,
-            accept,
-            bookmarks_every: None,
-            capacity: None,
-            is_limited_in_bytes: true,
-            takes_merged: false,
-        }
-    }
-
-    /// Returns the matching events of a past transaction.
-    pub(crate) fn select(&self, events: &Arc<[Event<S>]>) -> Result<Arc<[Event<S>]>, CannotTell> {
-        if self.accept.is_none() {
-            return Ok(Arc::clone(events));
-        }
-        let select = |event: &Event<S>| match ask(self.accept.as_deref(), event, Known::Object) {
-            Match::No => None,
-            Match::Unknown => Some(Err(CannotTell)),
-            Match::Yes => Some(Ok(event.clone())),
-        };
-        events.iter().filter_map(select).collect()
-    }
-
-    /// Whether the watch may want the deletion of an object of which only the tombstone is known.
-    pub(crate) fn may_want_tombstone(&self, deletion: &Event<S>) -> bool {
-        ask(self.accept.as_deref(), deletion, Known::Key) != Match::No
-    }
-
-    /// Whether the watch has bookmarks.
-    pub(crate) const fn has_bookmarks(&self) -> bool {
-        self.bookmarks_every.is_some()
-    }
-
-    /// Subscribes to the matching events of new commits.
-    pub(crate) fn subscribe(self, queue: &Queue<Event<S>>) -> Subscriber<Event<S>> {
-        let mut options = Options::new();
-        if let Some(capacity) = self.capacity {
-            options = options.capacity(capacity);
-        }
-        if self.is_limited_in_bytes {
-            options = options.sheddable();
-        }
-        if let Some(commits) = self.bookmarks_every {
-            options = options.bookmarks_every(commits);
-        }
-        if let Some(accept) = self.accept.filter(|_| !self.selection.is_exact) {
-            options = options
-                .filter(move |event| ask(Some(&*accept), event, Known::Object) == Match::Yes);
-        }
-        match self.selection.selectors {
-            None => queue.subscribe(TopicSet::Everything, options),
-            Some(selectors) => queue.subscribe_to(selectors, options),
+            any,
+            schema: PhantomData,
         }
     }
 }
 
 impl<S: Schema> Clone for Watch<S> {
     fn clone(&self) -> Self {
-        Self {
-            selection: self.selection.clone(),
-            accept: self.accept.clone(),
-            ..*self
-        }
+        Self::of(self.any.clone())
     }
 }
 
 impl<S: Schema> fmt::Debug for Watch<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Watch")
-            .field(
-                "selectors",
-                &self.selection.selectors.as_ref().map(Vec::len),
-            )
-            .field("bookmarks_every", &self.bookmarks_every)
-            .finish_non_exhaustive()
+        self.any.fmt(f)
     }
 }

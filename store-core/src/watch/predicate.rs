@@ -2,65 +2,54 @@
 //!
 //! All operands share the keys of an event's objects. A list finds its operands with the [`Lookup`] of a long *or*, and asks no others.
 
-use std::any::Any;
-use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
 
 use smallvec::SmallVec;
 
-use crate::object::query::candidate::{Candidate, Catalog, Second};
+use crate::object::query::candidate::{Candidate, Second};
 use crate::object::query::condition::Condition;
 use crate::object::query::lookup::{Guards, Lookup};
 use crate::schema::event::Event;
-use crate::schema::kind::Kind;
-use crate::schema::{AnyObject as _, Schema};
+use crate::schema::kind_def::KindDef;
 use crate::watch::matching::{Known, Match};
 
 /// Says whether an event matches a watch. `None` accepts every event.
-pub(super) type Accept<S> = Option<Arc<dyn Predicate<S>>>;
+pub(super) type Accept = Option<Arc<dyn Predicate>>;
 
-/// Each kind has a type of its own, which keeps an idle watch small.
-pub(super) trait Predicate<S: Schema>: Send + Sync {
-    fn parts(&self) -> Parts<'_, S>;
+/// Each form has a type of its own, which keeps an idle watch small.
+pub(super) trait Predicate: Send + Sync {
+    fn parts(&self) -> Parts<'_>;
 }
 
-pub(super) enum Parts<'a, S: Schema> {
-    Query(Table<S>, &'a Condition),
-    Filtered(&'a Accept<S>, &'a dyn Fn(&Event<S>) -> Match),
-    AnyOf(&'a AnyOf<S>),
+pub(super) enum Parts<'a> {
+    Query(&'static KindDef, &'a Condition),
+    Filtered(&'a Accept, &'a dyn Fn(&Event) -> Match),
+    AnyOf(&'a AnyOf),
 }
 
-pub(super) struct OfQuery<O>(pub(super) Condition, pub(super) PhantomData<fn(O)>);
+pub(super) struct OfQuery(pub(super) &'static KindDef, pub(super) Condition);
 
 /// The filter sees no tombstones, and no events that the first predicate refuses.
-pub(super) struct Filtered<S: Schema, F>(pub(super) Accept<S>, pub(super) F);
+pub(super) struct Filtered<F>(pub(super) Accept, pub(super) F);
 
-pub(super) struct AnyOf<S: Schema> {
-    pub(super) operands: Vec<Accept<S>>,
+pub(super) struct AnyOf {
+    pub(super) operands: Vec<Accept>,
     /// Made when it is first asked, so a list within another one needs none.
-    pub(super) list: OnceLock<Box<List<S>>>,
-}
-
-/// The table of a query.
-pub(super) struct Table<S: Schema> {
-    ordinal: usize,
-    catalog: &'static (dyn Catalog + Sync),
-    /// Returns an object of this table without its variant.
-    unwrap: fn(&S::Any) -> Option<&dyn Any>,
+    pub(super) list: OnceLock<Box<List>>,
 }
 
 /// The operands of an *or*, without nested ones.
-pub(super) struct List<S: Schema> {
-    operands: Vec<Accept<S>>,
+pub(super) struct List {
+    operands: Vec<Accept>,
     /// The operands that may match a change in any table.
     unguarded: Vec<usize>,
-    /// A schema has few tables, and each program would compile a map.
-    by_table: Vec<Queries<S>>,
+    /// A schema has few tables, so a search is fast enough.
+    by_table: Vec<Queries>,
 }
 
 /// The queries on one table that the operands of a list begin with.
-struct Queries<S: Schema> {
-    table: Table<S>,
+struct Queries {
+    table: &'static KindDef,
     /// For each query, the number of its operand.
     operands: Vec<usize>,
     by_any_key: Lookup,
@@ -69,8 +58,8 @@ struct Queries<S: Schema> {
 }
 
 /// An event, with the keys of its objects that the operands have needed so far.
-struct Subject<'a, S: Schema> {
-    event: &'a Event<S>,
+struct Subject<'a> {
+    event: &'a Event,
     known: Known,
     new: Option<Candidate<'a>>,
     old: Option<Second<'a>>,
@@ -83,35 +72,26 @@ enum Old<'s, 'a> {
     Known(&'s mut Second<'a>),
 }
 
-impl<S: Schema, O: Kind<S>> Predicate<S> for OfQuery<O> {
-    fn parts(&self) -> Parts<'_, S> {
-        let table = Table {
-            ordinal: O::ORDINAL,
-            catalog: O::table(),
-            unwrap: |object| Some(&**O::unwrap(object)?),
-        };
-        Parts::Query(table, &self.0)
+impl Predicate for OfQuery {
+    fn parts(&self) -> Parts<'_> {
+        Parts::Query(self.0, &self.1)
     }
 }
 
-impl<S: Schema, F: Fn(&Event<S>) -> Match + Send + Sync> Predicate<S> for Filtered<S, F> {
-    fn parts(&self) -> Parts<'_, S> {
+impl<F: Fn(&Event) -> Match + Send + Sync> Predicate for Filtered<F> {
+    fn parts(&self) -> Parts<'_> {
         Parts::Filtered(&self.0, &self.1)
     }
 }
 
-impl<S: Schema> Predicate<S> for AnyOf<S> {
-    fn parts(&self) -> Parts<'_, S> {
+impl Predicate for AnyOf {
+    fn parts(&self) -> Parts<'_> {
         Parts::AnyOf(self)
     }
 }
 
 /// Returns whether an event matches a predicate.
-pub(super) fn ask<S: Schema>(
-    predicate: Option<&dyn Predicate<S>>,
-    event: &Event<S>,
-    known: Known,
-) -> Match {
+pub(super) fn ask(predicate: Option<&dyn Predicate>, event: &Event, known: Known) -> Match {
     let mut subject = Subject {
         event,
         known,
@@ -121,11 +101,11 @@ pub(super) fn ask<S: Schema>(
     subject.ask(predicate)
 }
 
-impl<'a, S: Schema> Subject<'a, S> {
-    fn ask(&mut self, predicate: Option<&dyn Predicate<S>>) -> Match {
+impl<'a> Subject<'a> {
+    fn ask(&mut self, predicate: Option<&dyn Predicate>) -> Match {
         match predicate.map(Predicate::parts) {
             None => Match::Yes,
-            Some(Parts::Query(table, condition)) => self.ask_query(&table, condition),
+            Some(Parts::Query(table, condition)) => self.ask_query(table, condition),
             Some(Parts::Filtered(first, filter)) => {
                 match (self.ask(first.as_deref()), self.known) {
                     (Match::No, _) => Match::No,
@@ -141,7 +121,7 @@ impl<'a, S: Schema> Subject<'a, S> {
         }
     }
 
-    fn ask_query(&mut self, table: &Table<S>, condition: &Condition) -> Match {
+    fn ask_query(&mut self, table: &KindDef, condition: &Condition) -> Match {
         let known = self.known;
         let Some((new, old)) = self.objects(table) else {
             return Match::No;
@@ -156,12 +136,12 @@ impl<'a, S: Schema> Subject<'a, S> {
     }
 
     /// Returns the numbers of the operands that may match, in ascending order.
-    fn operands_in(&mut self, list: &List<S>) -> SmallVec<usize, 4> {
+    fn operands_in(&mut self, list: &List) -> SmallVec<usize, 4> {
         let known = self.known;
         let mut found = SmallVec::from(list.unguarded.as_slice());
         let ordinal = self.event.object().ordinal();
         if let Some(queries) = list.by_table.iter().find(|it| it.table.ordinal == ordinal)
-            && let Some((new, old)) = self.objects(&queries.table)
+            && let Some((new, old)) = self.objects(queries.table)
         {
             let mut add = |lookup: &Lookup, object: &mut Candidate<'_>| {
                 for query in lookup.operands_for(object) {
@@ -183,22 +163,26 @@ impl<'a, S: Schema> Subject<'a, S> {
     }
 
     /// Returns `None` if the event belongs to another table.
-    fn objects(&mut self, table: &Table<S>) -> Option<(&mut Candidate<'a>, Old<'_, 'a>)> {
-        let object = (table.unwrap)(self.event.object())?;
-        let new = (self.new).get_or_insert_with(|| Candidate::new(table.catalog, object));
+    fn objects(&mut self, table: &KindDef) -> Option<(&mut Candidate<'a>, Old<'_, 'a>)> {
+        let object = self.event.object();
+        if object.ordinal() != table.ordinal {
+            return None;
+        }
+        let candidate = || Candidate::new((table.catalog)(), object.as_any());
+        let new = self.new.get_or_insert_with(candidate);
         let Event::Updated { old, .. } = self.event else {
             return Some((new, Old::None));
         };
-        let Some(object) = old.as_ref().and_then(table.unwrap) else {
+        let Some(object) = old else {
             return Some((new, Old::Unknown));
         };
-        let old = self.old.get_or_insert_with(|| Second::new(object));
+        let old = self.old.get_or_insert_with(|| Second::new(object.as_any()));
         Some((new, Old::Known(old)))
     }
 }
 
-impl<S: Schema> List<S> {
-    fn of(given: &[Accept<S>]) -> Self {
+impl List {
+    fn of(given: &[Accept]) -> Self {
         let mut operands = Vec::new();
         let mut rest: Vec<_> = given.iter().rev().collect();
         while let Some(operand) = rest.pop() {
@@ -208,7 +192,7 @@ impl<S: Schema> List<S> {
             }
         }
         let mut unguarded = Vec::new();
-        let mut found: Vec<(Table<S>, Vec<_>)> = Vec::new();
+        let mut found: Vec<(&KindDef, Vec<_>)> = Vec::new();
         for (number, operand) in operands.iter().enumerate() {
             let mut rest = vec![operand];
             while let Some(part) = rest.pop() {
@@ -240,8 +224,8 @@ impl<S: Schema> List<S> {
     }
 }
 
-impl<S: Schema> Queries<S> {
-    fn of(table: Table<S>, all: Vec<(usize, Guards<'_>)>) -> Self {
+impl Queries {
+    fn of(table: &'static KindDef, all: Vec<(usize, Guards<'_>)>) -> Self {
         let (operands, mut guards): (_, Vec<_>) = all.into_iter().unzip();
         let by_any_key = Lookup::new(&guards);
         for of_query in &mut guards {

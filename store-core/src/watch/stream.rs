@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::marker::PhantomData;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -12,22 +13,16 @@ use watch_queue::SubscriberStream;
 use crate::schema::Schema;
 use crate::schema::event::Event;
 use crate::wait::position::Position;
-use crate::watch::subscription::{
-    EventBatch, Live, Origin, Part, ReadNext, Source, Subscription, WatchEnd,
+use crate::watch::any_subscription::{
+    AnyBatch, AnySubscription, Live, Origin, Part, ReadNext, Source, WatchEnd,
 };
+use crate::watch::subscription::{EventBatch, Subscription};
 
 /// A stream of the batches of a subscription. See [`Subscription::into_stream`].
 #[must_use = "streams do nothing unless polled, and dropping this one ends the watch"]
 pub struct SubscriptionStream<S: Schema> {
-    replay: VecDeque<EventBatch<S>>,
-    stage: Stage<S>,
-}
-
-/// The source of further batches.
-enum Stage<S: Schema> {
-    Past(ReadNext<S>),
-    Live(SubscriberStream<Event<S>>, Origin),
-    Ended(Option<WatchEnd>),
+    any: AnyStream,
+    schema: PhantomData<fn() -> S>,
 }
 
 impl<S: Schema> Subscription<S> {
@@ -41,19 +36,10 @@ impl<S: Schema> Subscription<S> {
     /// Polling a watch that resumes from the log may read a part of it from disk; [`SubscriptionStream::may_block`] says when.
     /// The stream yields to other tasks between parts.
     pub fn into_stream(self) -> SubscriptionStream<S> {
-        let (replay, source) = self.into_parts();
-        let stage = match source {
-            Source::Past(read_next) => Stage::Past(read_next),
-            Source::Live(live) => Stage::of(live),
-            Source::Ended(end) => Stage::Ended(Some(end)),
-        };
-        SubscriptionStream { replay, stage }
-    }
-}
-
-impl<S: Schema> Stage<S> {
-    fn of(live: Live<S>) -> Self {
-        Self::Live(live.subscriber.into_stream(), live.origin)
+        SubscriptionStream {
+            any: AnyStream::of(self.any),
+            schema: PhantomData,
+        }
     }
 }
 
@@ -61,12 +47,62 @@ impl<S: Schema> SubscriptionStream<S> {
     /// Whether the next poll may read the log from disk. Poll it where blocking is allowed then, as in tokio's `block_in_place`.
     #[must_use]
     pub fn may_block(&self) -> bool {
-        self.replay.is_empty() && matches!(self.stage, Stage::Past(_))
+        self.any.replay.is_empty() && matches!(self.any.stage, Stage::Past(_))
     }
 
     /// Like [`Subscription::progress`]. Also `None` after the stream has ended.
     #[must_use]
     pub fn progress(&self) -> Option<Position> {
+        self.any.progress()
+    }
+}
+
+impl<S: Schema> Stream for SubscriptionStream<S> {
+    type Item = Result<EventBatch<S>, WatchEnd>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.any.poll_next(context).map_ok(EventBatch::of)
+    }
+}
+
+impl<S: Schema> fmt::Debug for SubscriptionStream<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SubscriptionStream")
+            .field("replay", &self.any.replay.len())
+            .finish_non_exhaustive()
+    }
+}
+
+/// A [`SubscriptionStream`] of any schema.
+pub(crate) struct AnyStream {
+    replay: VecDeque<AnyBatch>,
+    stage: Stage,
+}
+
+/// The source of further batches.
+enum Stage {
+    Past(ReadNext),
+    Live(SubscriberStream<Event>, Origin),
+    Ended(Option<WatchEnd>),
+}
+
+impl Stage {
+    fn of(live: Live) -> Self {
+        Self::Live(live.subscriber.into_stream(), live.origin)
+    }
+}
+
+impl AnyStream {
+    pub(crate) fn of(AnySubscription { replay, source }: AnySubscription) -> Self {
+        let stage = match source {
+            Source::Past(read_next) => Stage::Past(read_next),
+            Source::Live(live) => Stage::of(live),
+            Source::Ended(end) => Stage::Ended(Some(end)),
+        };
+        Self { replay, stage }
+    }
+
+    pub(crate) fn progress(&self) -> Option<Position> {
         let Stage::Live(live, origin) = &self.stage else {
             return None;
         };
@@ -76,12 +112,11 @@ impl<S: Schema> SubscriptionStream<S> {
         let at = live.progress()?;
         Some(origin.epochs.position(Version::new(at.get())))
     }
-}
 
-impl<S: Schema> Stream for SubscriptionStream<S> {
-    type Item = Result<EventBatch<S>, WatchEnd>;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+    pub(crate) fn poll_next(
+        &mut self,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<AnyBatch, WatchEnd>>> {
         if let Some(batch) = self.replay.pop_front() {
             return Poll::Ready(Some(Ok(batch)));
         }
@@ -115,13 +150,5 @@ impl<S: Schema> Stream for SubscriptionStream<S> {
                 Poll::Ready(end.map(Err))
             }
         }
-    }
-}
-
-impl<S: Schema> fmt::Debug for SubscriptionStream<S> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SubscriptionStream")
-            .field("replay", &self.replay.len())
-            .finish_non_exhaustive()
     }
 }

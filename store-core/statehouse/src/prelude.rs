@@ -22,6 +22,6 @@ pub use crate::service::{
 // `Read as _` keeps the methods in scope where `std::io::Read` hides the name.
 #[doc(no_inline)]
 pub use crate::store::{
-    Followed, Index, Meta, Object, Query, Read, Read as _, ResultChange, Snapshot, Store, Stowed,
-    Watch, WriteError, WriteTx, schema,
+    Encoding, Followed, Index, Meta, Object, Query, Read, Read as _, ResultChange, Snapshot, Store,
+    Stowed, Watch, WriteError, WriteTx, schema,
 };

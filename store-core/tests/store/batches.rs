@@ -52,7 +52,7 @@ fn a_batch_is_split_at_the_maximum_size_but_a_step_never_is() {
     let sample = store();
     create(&sample, [job("a")]);
     options.batch_bytes_max =
-        3 * Object::encoded_len(&**sample.view().get::<Job>(&"a".into()).unwrap());
+        3 * Encoding::encoded_len(&**sample.view().get::<Job>(&"a".into()).unwrap());
     let store: LocalStore = Store::with_options(proposer::Loopback::new(), options).unwrap();
     let step = |ids: &'static [&'static str]| {
         move |tx: &mut store_core::WriteTx<'_, Runner>| {

@@ -339,7 +339,7 @@ fn the_measured_size_is_that_of_the_encoding() {
         let written = store.submit(|tx| {
             let mut encoded = Vec::new();
             tx.upsert(object)?;
-            Tables::encode_changes(tx.changes(), &mut encoded);
+            Tables::def().encode_changes(tx.changes(), &mut encoded);
             assert_eq!(tx.bytes(), encoded.len());
             assert_eq!(Tables::encoded_change_len(&tx.changes()[0]), encoded.len());
             Ok::<_, store_core::WriteError>(())

@@ -58,7 +58,7 @@ schema! {
     /// Its own encoding loses the value of a promise.
     struct Forgetful { Promise }
 
-    fn decode_changes(_: &[u8]) -> Result<Vec<Event<Self>>, DecodeError> {
+    fn decode_changes(_: &[u8]) -> Result<Vec<Event>, DecodeError> {
         Ok(vec![Event::Created(Self::Any::Promise(Arc::default()))])
     }
 }
@@ -88,7 +88,7 @@ fn an_exact_object_is_stored_as_it_is_given_and_has_the_size_of_its_encoding() {
     let (before, mut encoded) = (address(&given), Vec::new());
     let written = store.submit(|tx| {
         let created = tx.create(given);
-        Tables::encode_changes(tx.changes(), &mut encoded);
+        Tables::def().encode_changes(tx.changes(), &mut encoded);
         created.map(|stored| (address(&stored), tx.bytes()))
     });
     assert_eq!(written.wait().unwrap().value, (before, encoded.len()));

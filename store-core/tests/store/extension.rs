@@ -65,7 +65,9 @@ fn read<S: Schema>((entry, saved): &(Vec<u8>, Vec<u8>)) -> (Vec<&'static str>, u
     use store_core::plumbing::AnyObject as _;
     let changes = Changes::<S>::decode(entry).unwrap();
     let tables = changes.iter().map(|change| change.object().ordinal());
-    let tables = tables.map(|ordinal| S::kinds()[ordinal].table()).collect();
+    let tables = tables
+        .map(|ordinal| S::def().kinds()[ordinal].table())
+        .collect();
     let report = store_core::check_backup::<S>(&saved[..], None).unwrap();
     (tables, report.objects())
 }

@@ -423,7 +423,7 @@ fn concurrent_writers_and_readers() {
     store.check_invariants();
 }
 
-fn created(id: &str) -> Event<Runner> {
+fn created(id: &str) -> Event {
     Event::Created(AnyObject::Job(Arc::new(job(id))))
 }
 

@@ -301,14 +301,14 @@ fn a_save_finds_an_old_object_that_cannot_be_written_again_until_it_is_repaired(
 
 program!(Lines(AnyLine: Careless) {
     /// Stores only creations, and only their keys. Only job `a` then has a value.
-    fn encode_changes(changes: &[Event<Self>], out: &mut Vec<u8>) {
+    fn encode_changes(changes: &[Event], out: &mut Vec<u8>) {
         for change in changes {
             let AnyLine::Careless(job) = change.object();
             out.extend(job.id.bytes().chain(*b"\n"));
         }
     }
 
-    fn decode_changes(bytes: &[u8]) -> Result<Vec<Event<Self>>, DecodeError> {
+    fn decode_changes(bytes: &[u8]) -> Result<Vec<Event>, DecodeError> {
         let values = |id| vec![Value::Wide(1); usize::from(id == "a")];
         let jobs = str::from_utf8(bytes)?.lines().map(|id| careless(id, values(id)));
         Ok(jobs.map(|job| Event::Created(AnyLine::Careless(job.into()))).collect())

@@ -277,7 +277,8 @@ fn a_watch_never_guesses_whether_an_unknown_old_object_matched() {
     let store = without_the_old_object(move_to_worker_new);
     let (key, of) = (Query::<Job>::key_prefix, |worker| BY_WORKER.eq(worker));
     let (query, jobs) = (Watch::query, Watch::table::<Job>);
-    let had_a_worker = |event: &Event<Runner>| matches!(event.old(), Some(AnyObject::Job(job)) if job.worker.is_some());
+    let had_a_worker =
+        |event: &Event| matches!(event.old(), Some(AnyObject::Job(job)) if job.worker.is_some());
     let cases = [
         (query(of("other")), None),
         (query(of("old")), None),

@@ -60,10 +60,10 @@ impl Rules<Tables> for old::Job {
 #[test]
 fn one_declaration_takes_paths_conditions_rules_and_items() {
     type Any = <Tables as Schema>::Any;
-    let tables: Vec<_> = Tables::kinds().iter().map(KindDef::table).collect();
+    let tables: Vec<_> = Tables::def().kinds().iter().map(KindDef::table).collect();
     assert_eq!(tables, ["old_job", "job"]);
     assert_eq!(Tables::RETIRED_TABLES, ["worker"]);
-    assert_eq!(Jobs::kinds().len(), 1);
+    assert_eq!(Jobs::def().kinds().len(), 1);
 
     let store = Store::<Tables>::new(Loopback::new()).unwrap();
     assert!(store.update(|tx| tx.create(old::Job::default())).is_err());

@@ -161,8 +161,7 @@ fn a_restore_sends_the_difference() {
     let mut events = target.watch(Watch::table::<Job>());
     target.restore(&saved[..]).unwrap();
     let batch = events.recv().unwrap();
-    let count =
-        |wanted: fn(&Event<Runner>) -> bool| batch.iter().filter(|event| wanted(event)).count();
+    let count = |wanted: fn(&Event) -> bool| batch.iter().filter(|event| wanted(event)).count();
     assert_eq!(count(|event| matches!(event, Event::Updated { .. })), 1);
     assert_eq!(count(|event| matches!(event, Event::Created(_))), 2);
     assert_eq!(count(|event| matches!(event, Event::Deleted(_))), 1);

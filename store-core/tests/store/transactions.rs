@@ -470,7 +470,7 @@ fn a_transaction_knows_its_encoded_size() {
             });
             assert!(failed.is_err());
             let mut form = Vec::new();
-            Runner::encode_changes(tx.changes(), &mut form);
+            Runner::def().encode_changes(tx.changes(), &mut form);
             assert_eq!(tx.bytes(), form.len());
             Ok::<_, CreateError>(())
         })

@@ -143,8 +143,8 @@ fn operands(
 }
 
 /// Returns a watch, and a test of whether it matches an event.
-fn watch(random: &mut Random) -> (Watch<Tables>, Test<Event<Tables>>) {
-    fn either<O: store_core::Kind<Tables>>(test: Test<O>) -> Test<Event<Tables>> {
+fn watch(random: &mut Random) -> (Watch<Tables>, Test<Event>) {
+    fn either<O: store_core::Kind<Tables>>(test: Test<O>) -> Test<Event> {
         Arc::new(move |event| {
             let objects = event.old().into_iter().chain([event.object()]);
             objects.filter_map(O::unwrap).any(|object| test(object))
@@ -175,7 +175,7 @@ fn watch(random: &mut Random) -> (Watch<Tables>, Test<Event<Tables>>) {
 }
 
 /// Commits a few random changes, and returns them.
-fn change(store: &Store<Tables>, random: &mut Random) -> Vec<Event<Tables>> {
+fn change(store: &Store<Tables>, random: &mut Random) -> Vec<Event> {
     let done = store.update(|tx| {
         for _ in 0..=random.below(4) {
             let id = word(random);
@@ -212,8 +212,8 @@ fn deliveries_are_those_of_testing_every_watch_against_every_change() {
         |seed| {
             let random = &mut Random::new(seed);
             let store = Store::<Tables>::new(Loopback::new()).unwrap();
-            let all = |events: &[&Event<Tables>]| format!("{events:?}");
-            let mut open: Vec<(Subscription<Tables>, Test<Event<Tables>>)> = Vec::new();
+            let all = |events: &[&Event]| format!("{events:?}");
+            let mut open: Vec<(Subscription<Tables>, Test<Event>)> = Vec::new();
             let mut delivered = 0;
             for _ in 0..60 {
                 open.retain(|_| !random.one_in(12));

@@ -23,7 +23,7 @@ mod waiting;
 
 use store_core::{Event, Query};
 use store_objects::wire::{Network, Node, Service, Task};
-use store_objects::{Id, Orchestration, task};
+use store_objects::{Id, task};
 
 use self::endpoints::Endpoints;
 use self::networks::Networks;
@@ -63,7 +63,7 @@ impl ControlLoop for Allocator {
             .for_each(|task| self.tasks.touch(task));
     }
 
-    fn observe(&mut self, event: &Event<Orchestration>) {
+    fn observe(&mut self, event: &Event) {
         if let Some(change) = event.of::<Task>() {
             self.tasks.observe(&change);
         } else if let Some(change) = event.of::<Service>() {

@@ -25,7 +25,7 @@ pub trait ControlLoop: fmt::Debug + Send {
     fn resume(&mut self, view: &View);
 
     /// Notes what may need attention after a change.
-    fn observe(&mut self, event: &Event<Orchestration>);
+    fn observe(&mut self, event: &Event);
 
     /// Adds the changes that are due, and the time at which to plan again even if nothing happens.
     fn plan(&mut self, view: &View, plan: &mut Plan);

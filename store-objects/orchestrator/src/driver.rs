@@ -288,8 +288,7 @@ where
                     manager.resume(&Orchestration::view(view));
                 }
                 Some(Ok(Followed::Changes(batch))) => {
-                    let events = batch.iter().filter_map(Orchestration::event);
-                    events.for_each(|event| manager.observe(&event));
+                    batch.iter().for_each(|event| manager.observe(event));
                 }
                 Some(Err(_)) | None => return false,
             }

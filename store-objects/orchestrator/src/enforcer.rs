@@ -11,7 +11,7 @@ use store_objects::placement::Constraint;
 use store_objects::task::ORPHANED_BY_REMOVAL;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::{Node, Service, Task, TaskSpec, TaskState};
-use store_objects::{Id, Orchestration, task};
+use store_objects::{Id, task};
 
 use crate::control_loop::{ControlLoop, View};
 use crate::nodes::{affects_tasks, has_availability};
@@ -41,7 +41,7 @@ impl ControlLoop for Enforcer {
         }
     }
 
-    fn observe(&mut self, event: &Event<Orchestration>) {
+    fn observe(&mut self, event: &Event) {
         if let Some(Changed::Updated { old, new }) = event.of::<Node>()
             && old.is_none_or(|old| affects_tasks(old, new))
         {

@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use store_core::Event;
-use store_objects::{IdSource, Orchestration};
+use store_objects::IdSource;
 
 use crate::control_loop::{ControlLoop, View};
 use crate::plan::Plan;
@@ -36,7 +36,7 @@ impl ControlLoop for Manager {
         self.loops.iter_mut().for_each(|one| one.resume(view));
     }
 
-    fn observe(&mut self, event: &Event<Orchestration>) {
+    fn observe(&mut self, event: &Event) {
         self.loops.iter_mut().for_each(|one| one.observe(event));
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{Cluster, Node, Service, Task, TaskState};
-use store_objects::{Id, Orchestration, task};
+use store_objects::{Id, task};
 
 use crate::control_loop::{ControlLoop, View};
 use crate::plan::{Change, Plan};
@@ -50,7 +50,7 @@ impl ControlLoop for Reaper {
         };
     }
 
-    fn observe(&mut self, event: &Event<Orchestration>) {
+    fn observe(&mut self, event: &Event) {
         if let Some(change) = event.of::<Task>() {
             let may_matter = match change {
                 // The earlier runs of a job may have filled the history of the slot.

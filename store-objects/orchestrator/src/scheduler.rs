@@ -28,7 +28,7 @@ use std::time::SystemTime;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{Node, Service, Task, TaskState};
-use store_objects::{Id, Orchestration, task};
+use store_objects::{Id, task};
 
 use self::host::host_ports;
 use self::hosts::{Choice, Hosts};
@@ -88,7 +88,7 @@ impl ControlLoop for Scheduler {
         }
     }
 
-    fn observe(&mut self, event: &Event<Orchestration>) {
+    fn observe(&mut self, event: &Event) {
         if let Some(change) = event.of::<Task>() {
             let task = change.object();
             self.predecessors.touch(task);

@@ -26,7 +26,7 @@ use std::time::SystemTime;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{Node, Service, Task, TaskState};
-use store_objects::{Id, IdSource, Orchestration, task};
+use store_objects::{Id, IdSource, task};
 use store_specs::internal::release::Release;
 use store_specs::predates_limit;
 
@@ -209,7 +209,7 @@ impl ControlLoop for Services {
         self.touched.extend(lost.cloned());
     }
 
-    fn observe(&mut self, event: &Event<Orchestration>) {
+    fn observe(&mut self, event: &Event) {
         if let Some(change) = event.of::<Task>() {
             let task = change.object();
             if old(&change).is_some_and(|old| UpdateNote::is_completed_by(old, task)) {

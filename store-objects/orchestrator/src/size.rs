@@ -11,9 +11,9 @@
 //!
 //! The store knows the size of a transaction. [`TRANSACTION_BYTES_MAX`] stands in for a log without a limit.
 
-use store_core::{Event, Schema as _, WriteTx};
+use store_core::{DynObject, Event, WriteTx};
+use store_objects::Orchestration;
 use store_objects::limits::TRANSACTION_BYTES_MAX;
-use store_objects::{Orchestration, StoreObject};
 
 use crate::plan::{Change, Dropped, ServiceChange, TaskChange};
 
@@ -53,12 +53,11 @@ pub(crate) fn fits(
         return Ok(bytes <= bytes_max);
     }
     // An object that is too large already may shrink.
-    let grows = |change: &Event<Orchestration>| {
-        size(change.object()) > change.old().map_or(0, size).max(data_bytes_max)
-    };
+    let grows =
+        |change: &Event| size(change.object()) > change.old().map_or(0, size).max(data_bytes_max);
     Ok(bytes <= bytes_max && !tx.changes()[first..].iter().any(grows))
 }
 
-fn size(object: &StoreObject) -> usize {
-    Orchestration::encoded_change_len(&Event::Created(object.clone()))
+fn size(object: &DynObject) -> usize {
+    Event::Created(object.clone()).encoded_len()
 }

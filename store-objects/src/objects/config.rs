@@ -25,3 +25,5 @@ impl Object for Config {
 
     stored_as_message!();
 }
+
+encoded_as_message!(Config);

@@ -29,6 +29,8 @@ impl Object for Extension {
     stored_as_message!();
 }
 
+encoded_as_message!(Extension);
+
 /// - The name of an extension cannot equal the name of a table, because watches use both as kinds. Case-sensitive, so `Task`
 ///   is allowed.
 /// - An extension cannot be updated.

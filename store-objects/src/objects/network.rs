@@ -80,3 +80,5 @@ impl Object for Network {
 
     stored_as_message!();
 }
+
+encoded_as_message!(Network);

@@ -44,3 +44,5 @@ impl Object for Node {
 
     stored_as_message!();
 }
+
+encoded_as_message!(Node);

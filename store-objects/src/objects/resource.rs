@@ -32,6 +32,8 @@ impl Object for Resource {
     stored_as_message!();
 }
 
+encoded_as_message!(Resource);
+
 /// - A resource can only be created and updated while an extension with the name of its kind exists. Case-insensitive.
 impl Rules<Orchestration> for Resource {
     fn check(

@@ -27,3 +27,5 @@ impl Object for Secret {
 
     stored_as_message!();
 }
+
+encoded_as_message!(Secret);

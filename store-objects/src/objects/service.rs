@@ -122,6 +122,8 @@ impl Object for Service {
     stored_as_message!();
 }
 
+encoded_as_message!(Service);
+
 /// Returns the spec of the service's tasks.
 fn task(service: &Service) -> Option<&TaskSpec> {
     service.spec.as_ref()?.task.as_deref()

@@ -180,5 +180,7 @@ impl Object for Task {
             .add(BY_VOLUME);
     }
 
-    stored_as_message!(decode::decode);
+    stored_as_message!();
 }
+
+encoded_as_message!(Task, decode::decode);

@@ -41,6 +41,8 @@ impl Object for Volume {
     stored_as_message!();
 }
 
+encoded_as_message!(Volume);
+
 /// - A volume can only be created and updated with a driver. The driver's name may be empty.
 ///
 /// SwarmKit detects a missing driver only when it writes the indexes, after all other checks. To return the same error, this

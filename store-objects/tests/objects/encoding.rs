@@ -22,26 +22,28 @@ fn golden(name: &str) -> Vec<u8> {
     .unwrap()
 }
 
-fn encoded(changes: &[Event<Orchestration>]) -> Vec<u8> {
+fn encoded(changes: &[Event]) -> Vec<u8> {
     let mut out = Vec::new();
-    Orchestration::encode_changes(changes, &mut out);
-    let lens = changes.iter().map(Orchestration::encoded_change_len);
+    Orchestration::def().encode_changes(changes, &mut out);
+    let lens = changes.iter().map(Event::encoded_len);
     assert_eq!(out.len(), lens.sum::<usize>());
     out
 }
 
-fn decode(action: i32, target: Option<Target>) -> Result<Vec<Event<Orchestration>>, String> {
+fn decode(action: i32, target: Option<Target>) -> Result<Vec<Event>, String> {
     let request = InternalRaftRequest {
         id: 7,
         action: vec![StoreAction { action, target }],
     };
-    Orchestration::decode_changes(&request.encode_to_vec()).map_err(|error| error.to_string())
+    Orchestration::def()
+        .decode_changes(&request.encode_to_vec())
+        .map_err(|error| error.to_string())
 }
 
 #[test]
 fn golden_actions_are_the_changes_of_every_kind() {
     let bytes = golden("internal_raft_request");
-    let changes = Orchestration::decode_changes(&bytes).unwrap();
+    let changes = Orchestration::def().decode_changes(&bytes).unwrap();
     let request = InternalRaftRequest::decode(bytes.as_slice()).unwrap();
     assert_eq!(changes.len(), 3 * KINDS.len(), "create, update and remove");
     assert_eq!(changes.len(), request.action.len());
@@ -66,13 +68,17 @@ fn golden_actions_are_the_changes_of_every_kind() {
 /// On a full disk, the log stores a deletion by its id.
 #[test]
 fn a_shortened_deletion_has_only_the_id() {
-    let changes = Orchestration::decode_changes(&golden("internal_raft_request")).unwrap();
+    let changes = Orchestration::def()
+        .decode_changes(&golden("internal_raft_request"))
+        .unwrap();
     let deletions = changes
         .into_iter()
         .filter(|change| matches!(change, Event::Deleted(_)));
     let deletions = Changes::<Orchestration>::from(deletions.collect::<Vec<_>>());
     let short = deletions.shortened().unwrap();
-    let read = Orchestration::decode_changes(&encoded(&short)).unwrap();
+    let read = Orchestration::def()
+        .decode_changes(&encoded(&short))
+        .unwrap();
     assert_eq!(read.len(), KINDS.len());
     for (read, deletion) in read.iter().zip(&*deletions) {
         assert_matches!(read, Event::Deleted(_));
@@ -90,8 +96,11 @@ fn golden_checkpoints_are_sequences_of_records() {
         let mut again = Vec::new();
         let mut records = 0;
         while !rest.is_empty() {
-            let object = Orchestration::read_record(&mut rest).unwrap().unwrap();
-            Orchestration::write_record(&object, &mut again);
+            let object = Orchestration::def()
+                .read_record(&mut rest)
+                .unwrap()
+                .unwrap();
+            Orchestration::def().write_record(&object, &mut again);
             records += 1;
         }
         assert_eq!(records, if name == "store_snapshot" { 20 } else { 10 });
@@ -115,7 +124,7 @@ fn the_records_of_a_store_are_one_message() {
     let mut records = Vec::new();
     store
         .view()
-        .for_each(|object| Orchestration::write_record(&object, &mut records));
+        .for_each(|object| Orchestration::def().write_record(&object, &mut records));
     let message = StoreSnapshot::decode(records.as_slice()).unwrap();
     let view = store.view();
     assert_eq!(
@@ -153,14 +162,17 @@ fn invalid_actions_are_errors() {
         decode(3, target()).unwrap()[..],
         [Event::Deleted(StoreObject::Node(_))]
     );
-    assert!(Orchestration::decode_changes(&[0xff]).is_err());
+    assert!(Orchestration::def().decode_changes(&[0xff]).is_err());
 }
 
 /// An unknown field around an object might change the meaning of an action, so decoding must fail.
 #[test]
 fn unknown_fields_around_an_object_are_errors() {
-    let read =
-        |bytes: &[u8]| Orchestration::decode_changes(bytes).map_err(|error| error.to_string());
+    let read = |bytes: &[u8]| {
+        Orchestration::def()
+            .decode_changes(bytes)
+            .map_err(|error| error.to_string())
+    };
     assert_eq!(read(&[]).unwrap().len(), 0);
     assert_eq!(read(&[1 << 3, 7]).unwrap().len(), 0, "the request's id");
     let unknown = [3 << 3, 1];
@@ -190,7 +202,8 @@ fn unknown_fields_around_an_object_are_errors() {
 fn invalid_records_are_errors() {
     let read = |bytes: &[u8]| {
         let mut rest = bytes;
-        Orchestration::read_record(&mut rest)
+        Orchestration::def()
+            .read_record(&mut rest)
             .unwrap_err()
             .to_string()
     };
@@ -334,11 +347,8 @@ fn a_second_store_can_follow_from_a_snapshot() {
 
 type Tx<'a> = store_core::WriteTx<'a, Orchestration>;
 
-fn repeat(tx: &mut Tx<'_>, event: &Event<Orchestration>) -> Result<(), Box<dyn std::error::Error>> {
-    fn one<O: Sample>(
-        tx: &mut Tx<'_>,
-        event: &Event<Orchestration>,
-    ) -> Result<(), Box<dyn std::error::Error>> {
+fn repeat(tx: &mut Tx<'_>, event: &Event) -> Result<(), Box<dyn std::error::Error>> {
+    fn one<O: Sample>(tx: &mut Tx<'_>, event: &Event) -> Result<(), Box<dyn std::error::Error>> {
         let Some(change) = event.of::<O>() else {
             return Ok(());
         };
@@ -362,7 +372,7 @@ fn repeat(tx: &mut Tx<'_>, event: &Event<Orchestration>) -> Result<(), Box<dyn s
 
 fn without_meta(object: &StoreObject) -> Vec<u8> {
     let mut record = Vec::new();
-    Orchestration::write_record(object, &mut record);
+    Orchestration::def().write_record(object, &mut record);
     let snapshot = StoreSnapshot::decode(record.as_slice()).unwrap();
     let mut json = serde_json::to_value(snapshot).unwrap();
     let list = json.as_object_mut().unwrap().values_mut().next().unwrap();
@@ -395,7 +405,7 @@ proptest! {
                 Ok::<_, !>(())
             })
             .unwrap();
-        let decoded = Orchestration::decode_changes(&encoded(&changes)).unwrap();
+        let decoded = Orchestration::def().decode_changes(&encoded(&changes)).unwrap();
         prop_assert_eq!(decoded.len(), changes.len());
         for (decoded, change) in decoded.iter().zip(&changes) {
             prop_assert_eq!(std::mem::discriminant(decoded), std::mem::discriminant(change));

@@ -1,4 +1,4 @@
-//! The tables promise `Object::ENCODING_IS_EXACT`, so the store does not read their objects back. These tests show that the promise holds.
+//! The tables promise `Encoding::ENCODING_IS_EXACT`, so the store does not read their objects back. These tests show that the promise holds.
 //!
 //! Only the sign of a `max_failure_ratio` of -0 is lost, and -0 equals 0.
 
@@ -83,13 +83,14 @@ fn survives<O: Sample + Message + Default>(kind: &str, random: &mut TestRng) {
     let object = O::wrap(<O as Message>::decode(bytes.as_slice()).unwrap().into());
     let change = Event::Created(object.clone());
     let (mut logged, mut saved) = (Vec::new(), Vec::new());
-    Orchestration::encode_changes(std::slice::from_ref(&change), &mut logged);
+    Orchestration::def().encode_changes(std::slice::from_ref(&change), &mut logged);
     assert_eq!(logged.len(), Orchestration::encoded_change_len(&change));
-    Orchestration::write_record(&object, &mut saved);
-    let from_log = Orchestration::decode_changes(&logged).unwrap()[0]
+    Orchestration::def().write_record(&object, &mut saved);
+    let from_log = Orchestration::def().decode_changes(&logged).unwrap()[0]
         .object()
         .clone();
-    let from_state = Orchestration::read_record(&mut saved.as_slice())
+    let from_state = Orchestration::def()
+        .read_record(&mut saved.as_slice())
         .unwrap()
         .unwrap();
     for read in [from_log, from_state] {
@@ -100,7 +101,7 @@ fn survives<O: Sample + Message + Default>(kind: &str, random: &mut TestRng) {
             "{object:?}"
         );
         let mut again = Vec::new();
-        Orchestration::write_record(&read, &mut again);
+        Orchestration::def().write_record(&read, &mut again);
         assert_eq!(again, saved);
     }
 }

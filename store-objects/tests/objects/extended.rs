@@ -245,7 +245,7 @@ proptest! {
             Changes::from(changes.clone()).encode(&mut entry);
             prop_assert_eq!(entry.len(), bytes);
             log.apply(&Change { version: done.version, epoch: live.view().epoch(), payload: entry }).unwrap();
-            let received: Vec<Event<Twelve>> = watch.recv().unwrap().iter().cloned().collect();
+            let received: Vec<Event> = watch.recv().unwrap().iter().cloned().collect();
             prop_assert_eq!(format!("{received:?}"), format!("{changes:?}"));
         }
 

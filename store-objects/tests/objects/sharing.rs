@@ -56,8 +56,9 @@ fn tasks_from_the_log_share_what_is_equal() {
         .clone()
         .map(|task| Event::Created(StoreObject::Task(task.into())));
     let mut log = Vec::new();
-    Orchestration::encode_changes(&events, &mut log);
-    let read: Vec<_> = Orchestration::decode_changes(&log)
+    Orchestration::def().encode_changes(&events, &mut log);
+    let read: Vec<_> = Orchestration::def()
+        .decode_changes(&log)
         .unwrap()
         .iter()
         .map(|event| match event.object() {

@@ -22,9 +22,10 @@ const ONE_CONCEPT: &[(&str, &[&str])] = &[
         &["slots", "table_version", "versions"],
     ),
     // The traits and types of a schema occur in each other's signatures.
-    ("store-core/src/schema", &["event", "kind", "tables"]),
-    // `encoding` implements the methods of the schema in `objects`.
-    ("store-objects/src", &["encoding", "objects"]),
+    (
+        "store-core/src/schema",
+        &["dyn_object", "event", "kind", "kind_def", "tables"],
+    ),
     // Two public modules whose rules guard the two ends of one reference.
     ("store-objects/src/objects", &["extension", "resource"]),
     // Commands run in the workspace, and a command describes the workspace.

@@ -8,7 +8,6 @@ use std::time::Duration;
 use controlapi_authority::{Credentials, MANAGER};
 use futures_util::future::BoxFuture;
 use proposer_raft::{Leadership, Raft};
-use store_objects::Orchestration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};

@@ -235,7 +235,7 @@ fn read(vault: &Vault) -> io::Result<u64> {
 }
 
 /// Whether an event changes what [`is_demoted`] reads, or removes a manager.
-fn changes_power(event: &Event<Orchestration>) -> bool {
+fn changes_power(event: &Event) -> bool {
     let power = |node: &Node| (is_to_be_worker(node), node.manager_status.is_some());
     match event.of::<Node>() {
         Some(Change::Updated { old, new }) => old.is_none_or(|old| power(old) != power(new)),

@@ -90,7 +90,7 @@ impl Watcher {
     }
 
     /// Returns the new numbers.
-    fn apply(&mut self, event: &Event<Registers>) -> Vec<u64> {
+    fn apply(&mut self, event: &Event) -> Vec<u64> {
         let Some(register) = event.of::<Register>().map(|change| change.object()) else {
             return Vec::new();
         };

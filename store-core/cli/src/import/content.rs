@@ -8,9 +8,8 @@ use proposer::LogPosition;
 use proposer::internal::ahead::Ahead;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use store_core::Schema;
 use store_core::internal::offline;
-use store_core::plumbing::AnyObject as _;
+use store_core::{DynObject, Schema};
 
 use super::edits::Edit;
 use super::mistake::located;
@@ -21,14 +20,14 @@ use crate::progress::Progress;
 use crate::tables::{JOB_BYTES, Table};
 use crate::values::{Value, Values};
 
-pub(super) struct Content<S: Schema> {
+pub(super) struct Content {
     pub(super) header: Header,
     /// The position of the backup.
     pub(super) position: LogPosition,
     /// For each table.
-    pub(super) objects: Vec<Vec<S::Any>>,
+    pub(super) objects: Vec<Vec<DynObject>>,
     pub(super) rows: Vec<Rows>,
-    pub(super) edits: Vec<Edit<S>>,
+    pub(super) edits: Vec<Edit>,
     /// The fingerprints of the other objects.
     pub(super) unchanged: Vec<u64>,
 }
@@ -40,13 +39,13 @@ pub(super) struct Rows {
     pub(super) edited: usize,
 }
 
-enum Parsed<S: Schema> {
-    Object(Imported<S>),
+enum Parsed {
+    Object(Imported),
     End(End),
 }
 
-impl<S: Schema> Content<S> {
-    pub(super) fn read(
+impl Content {
+    pub(super) fn read<S: Schema>(
         from: impl BufRead,
         tables: &[Table<S>],
         payload_bytes_max: usize,
@@ -118,7 +117,7 @@ impl<S: Schema> Content<S> {
         Ok(content)
     }
 
-    fn add(&mut self, line: usize, imported: Imported<S>) {
+    fn add(&mut self, line: usize, imported: Imported) {
         let Imported {
             object,
             fingerprint,
@@ -173,7 +172,7 @@ fn read_header<S: Schema>(text: &[u8], tables: &[Table<S>]) -> Result<Header> {
     Ok(header)
 }
 
-fn parse<S: Schema>(value: &Value, tables: &[Table<S>], stamp: &Stamp) -> Result<Parsed<S>> {
+fn parse<S: Schema>(value: &Value, tables: &[Table<S>], stamp: &Stamp) -> Result<Parsed> {
     let line: Line<'_> = match serde_json::from_slice(&value.text) {
         Ok(line) => line,
         Err(error) => {

@@ -3,22 +3,22 @@
 use std::collections::HashSet;
 
 use store_core::internal::offline;
-use store_core::{Schema, Snapshot};
+use store_core::{DynObject, Schema, Snapshot};
 
 use crate::Result;
 use crate::flaws::Flaws;
 
-pub(super) struct Edit<S: Schema> {
+pub(super) struct Edit {
     pub(super) line: usize,
     pub(super) name: String,
-    pub(super) object: S::Any,
+    pub(super) object: DynObject,
     /// The fingerprint that its line had in the export, if it has one.
     pub(super) origin: Option<u64>,
 }
 
 /// Fails with a list of the edits that a rule refuses. `unchanged` has the fingerprints of the other objects.
 pub(super) fn check_rules<S: Schema>(
-    edits: &[Edit<S>],
+    edits: &[Edit],
     unchanged: &[u64],
     state: &Snapshot<S>,
 ) -> Result {

@@ -4,7 +4,8 @@ use proposer::{DecodeError, Incarnation, Term};
 
 use super::*;
 use crate::plumbing::Indexes;
-use crate::{Meta, Object};
+use crate::schema::logged::Content;
+use crate::{Encoding, Meta, Object, Schema};
 
 #[derive(Clone, Debug)]
 struct Job(u8);
@@ -21,6 +22,9 @@ impl Object for Job {
     }
     fn set_meta(&mut self, _: Meta) {}
     fn indexes(_: &mut Indexes<Self>) {}
+}
+
+impl Encoding for Job {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(self.0);
     }
@@ -39,10 +43,10 @@ impl Schema for Jobs {
 }
 
 /// The pipeline of the leader of term 1.
-fn leader() -> Pipeline<Jobs> {
+fn leader() -> Pipeline {
     let root = Arc::new(Root {
         position: LogPosition::default(),
-        tables: Tables::new(),
+        tables: Tables::new(Jobs::def().kinds()),
     });
     let mut pipeline = Pipeline::new(root, &StoreOptions::default());
     pipeline.lead(Term::new(1), &mut Effects::new());
@@ -50,16 +54,32 @@ fn leader() -> Pipeline<Jobs> {
 }
 
 /// Sequences a transaction that creates a job.
-fn submit(pipeline: &mut Pipeline<Jobs>, job: u8) -> (Proposal<Changes<Jobs>>, Arc<Ticket>) {
+fn submit(pipeline: &mut Pipeline, job: u8) -> (Proposal<Content>, Arc<Ticket>) {
     let (base, author) = (pipeline.begin().root, Arc::default());
     let id = pipeline.next_id(&base).unwrap();
-    let changes = vec![Event::Created(AnyJob::Job(Arc::new(Job(job))))].into();
-    let proposal = pipeline.sequence(id, None, base.tables.clone(), changes, None, &author);
+    let created = Event::Created(AnyJob::Job(Arc::new(Job(job))).into());
+    let changes = Changes::new([created], 1);
+    let position = pipeline.sequence(
+        id,
+        None,
+        base.tables.clone(),
+        changes.clone(),
+        None,
+        &author,
+    );
+    let payload = Content {
+        changes,
+        added: None,
+        originals: Vec::new(),
+        are_checked: true,
+    };
+    let epoch = position.epoch;
+    let proposal = Proposal { id, epoch, payload };
     (proposal, author)
 }
 
 /// Applies a committed proposal, and returns the effects.
-fn apply(pipeline: &mut Pipeline<Jobs>, proposal: &Proposal<Changes<Jobs>>) -> Effects<Jobs> {
+fn apply(pipeline: &mut Pipeline, proposal: &Proposal<Content>) -> Effects {
     let mut effects = Effects::new();
     if let Decision::ApplyTo(base) = pipeline.apply(proposal.id, 0, &mut effects) {
         assert!(effects.publish.is_none(), "nothing has been decided yet");
@@ -71,13 +91,13 @@ fn apply(pipeline: &mut Pipeline<Jobs>, proposal: &Proposal<Changes<Jobs>>) -> E
     effects
 }
 
-fn published(effects: &Effects<Jobs>) -> Option<u64> {
+fn published(effects: &Effects) -> Option<u64> {
     Some(effects.publish.as_ref()?.position.version.get())
 }
 
 /// Returns the verdicts of the completed tickets. Each ticket is named by its place in `tickets`.
 fn completed<const N: usize>(
-    effects: Effects<Jobs>,
+    effects: Effects,
     tickets: [&Arc<Ticket>; N],
 ) -> Vec<(Option<usize>, Verdict)> {
     let place = |ticket| tickets.iter().position(|other| Arc::ptr_eq(other, &ticket));
@@ -102,7 +122,7 @@ fn committing_a_transaction_publishes_it_and_completes_its_ticket() {
 }
 
 /// Like [`submit`], for a transaction that the log joins to its predecessor.
-fn join(pipeline: &mut Pipeline<Jobs>, job: u8) -> (Proposal<Changes<Jobs>>, Arc<Ticket>) {
+fn join(pipeline: &mut Pipeline, job: u8) -> (Proposal<Content>, Arc<Ticket>) {
     let submitted = submit(pipeline, job);
     pipeline.join_previous(submitted.0.id);
     pipeline.check();
@@ -165,7 +185,7 @@ fn a_new_epoch_begins_a_new_run() {
         id,
         Some(epoch),
         base.tables.clone(),
-        first.payload.clone(),
+        first.payload.changes.clone(),
         None,
         &Arc::default(),
     );

@@ -6,20 +6,19 @@ use std::task::{Context, Poll, ready};
 use super::StoreState;
 use crate::commit::pipeline::Pipeline;
 use crate::commit::writer_lock::WriterGuard;
-use crate::schema::Schema;
 use crate::schema::tables::Tables;
 use crate::wait::fair_lock::Claim;
 use crate::wait::sync::{MutexGuard, lock, wait};
 use crate::wait::ticket::Ticket;
 
 /// The locks under which a transaction begins.
-pub(crate) type Locked<'a, S> = (WriterGuard<'a>, MutexGuard<'a, Pipeline<S>>);
+pub(crate) type Locked<'a> = (WriterGuard<'a>, MutexGuard<'a, Pipeline>);
 
-impl<S: Schema> StoreState<S> {
+impl StoreState {
     /// Takes the writer lock and locks the pipeline, once it has room for another transaction.
     ///
     /// Waits for room without the writer lock, because the time that the lock is held shows how long transactions take.
-    pub(crate) fn lock_writer(&self) -> Locked<'_, S> {
+    pub(crate) fn lock_writer(&self) -> Locked<'_> {
         self.refuse_in_predicate("changed");
         loop {
             let writer_lock = self.writer_lock.take();
@@ -44,7 +43,7 @@ impl<S: Schema> StoreState<S> {
     /// Changes the indexes of tables, but not their objects. Waits until nothing is in flight.
     pub(crate) fn alter_tables<E>(
         &self,
-        alter_tables: impl FnOnce(&mut Tables<S>) -> Result<(), E>,
+        alter_tables: impl FnOnce(&mut Tables) -> Result<(), E>,
     ) -> Result<(), E> {
         self.refuse_in_predicate("changed");
         let mut after = self.after_step();
@@ -73,10 +72,10 @@ impl<S: Schema> StoreState<S> {
     }
 }
 
-/// The turn of a task that wants to begin a transaction. Dropping it leaves the lines for the writer lock and for room, and wakes the next
+/// The place of a task that wants to begin a transaction. Dropping it leaves the lines for the writer lock and for room, and wakes the next
 /// writers.
-pub(crate) struct Turn<'a, S: Schema> {
-    state: &'a StoreState<S>,
+pub(crate) struct PlaceInLine<'a> {
+    state: &'a StoreState,
     claim: Claim<'a>,
     /// `None` until the task has to wait for room.
     place: Option<u64>,
@@ -84,8 +83,8 @@ pub(crate) struct Turn<'a, S: Schema> {
     room: Option<Arc<Ticket>>,
 }
 
-impl<'a, S: Schema> Turn<'a, S> {
-    pub(crate) const fn new(state: &'a StoreState<S>) -> Self {
+impl<'a> PlaceInLine<'a> {
+    pub(crate) const fn new(state: &'a StoreState) -> Self {
         Self {
             state,
             claim: state.writer_lock.claim(),
@@ -95,7 +94,7 @@ impl<'a, S: Schema> Turn<'a, S> {
     }
 
     /// Like [`StoreState::lock_writer`], but does not block.
-    pub(crate) fn poll_lock_writer(&mut self, context: &Context<'_>) -> Poll<Locked<'a, S>> {
+    pub(crate) fn poll_lock_writer(&mut self, context: &Context<'_>) -> Poll<Locked<'a>> {
         self.state.refuse_in_predicate("changed");
         loop {
             if let Some(room) = &self.room {
@@ -113,7 +112,7 @@ impl<'a, S: Schema> Turn<'a, S> {
     }
 }
 
-impl<S: Schema> Drop for Turn<'_, S> {
+impl Drop for PlaceInLine<'_> {
     fn drop(&mut self) {
         let Some(place) = self.place else { return };
         let mut after = self.state.after_step();

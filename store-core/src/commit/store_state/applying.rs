@@ -3,15 +3,14 @@
 use std::iter::{Fuse, Peekable};
 use std::sync::Arc;
 
-use proposer::{Applied, Proposal};
+use proposer::{Applied, Payload, Proposal};
 
 use super::StoreState;
 use crate::commit::applied_run::AppliedRun;
 use crate::commit::effects::AfterStep;
 use crate::commit::pipeline::Decision;
-use crate::schema::Schema;
-use crate::schema::changes::Changes;
 use crate::schema::growth::Growth;
+use crate::schema::logged::Content;
 use crate::view::snapshot::Root;
 use crate::wait::panics::catch;
 use crate::wait::sync::atomic::Ordering;
@@ -22,7 +21,24 @@ use crate::wait::sync::{MutexGuard, lock};
 const NOTIFY_EVERY: usize = 64;
 
 /// Committed proposals, in order.
-pub(super) type Group<'a, S> = dyn Iterator<Item = Proposal<Changes<S>>> + 'a;
+pub(super) type Group<'a> = dyn Iterator<Item = Proposal<Incoming>> + 'a;
+
+/// The payload of a committed proposal. For one of its own, the replica reads only the ID.
+pub(crate) enum Incoming {
+    Payload(Arc<dyn Payload>),
+    Decoded(Content),
+}
+
+impl Incoming {
+    /// Wraps the payload of a proposal.
+    pub(crate) fn of<T>(proposal: Proposal<T>, wrap: fn(T) -> Self) -> Proposal<Self> {
+        Proposal {
+            id: proposal.id,
+            epoch: proposal.epoch,
+            payload: wrap(proposal.payload),
+        }
+    }
+}
 
 /// Where a group comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,13 +49,18 @@ pub(super) enum Source {
     Replay,
 }
 
-impl<S: Schema> StoreState<S> {
+impl StoreState {
+    /// Does the work of [`Replica::apply_group`](proposer::Replica::apply_group).
+    pub(crate) fn apply_incoming(&self, group: &mut Group<'_>) -> Applied {
+        self.apply_all(group, Source::Log, &mut self.after_step())
+    }
+
     /// Applies proposals until one is not accepted. Leaves the last notifications in `after`.
     pub(super) fn apply_all<'a>(
         &'a self,
-        group: &mut Group<'_, S>,
+        group: &mut Group<'_>,
         source: Source,
-        after: &mut AfterStep<'a, S>,
+        after: &mut AfterStep<'a>,
     ) -> Applied {
         let mut group = group.fuse().peekable();
         let (mut steps, mut joined) = (0, 0);
@@ -83,10 +104,10 @@ impl<S: Schema> StoreState<S> {
     /// Applies the next proposals of a group to one copy of the tables, and commits them.
     fn apply_run<'a>(
         &'a self,
-        base: Arc<Root<S>>,
-        group: &mut Peekable<Fuse<&mut Group<'_, S>>>,
+        base: Arc<Root>,
+        group: &mut Peekable<Fuse<&mut Group<'_>>>,
         source: Source,
-        after: &mut AfterStep<'a, S>,
+        after: &mut AfterStep<'a>,
     ) -> Applied {
         let recovering = self.is_recovering();
         let (mut run, mut result) = (AppliedRun::on(base), Applied::Accepted);
@@ -98,18 +119,15 @@ impl<S: Schema> StoreState<S> {
             && !run.is_full()
             && let Some(next) = group.next_if(|next| run.is_continued_by(next))
         {
-            if !next.payload.are_checked {
-                self.unchecked.arrive(next.id.version);
-            }
-            if let Err(what) = run.add(next, recovering) {
+            if let Err(what) = self.add_to(&mut run, next, recovering) {
                 result = Applied::Diverged(what);
             }
         }
         let serial = serial.unwrap_or_else(|| lock(&self.committing));
         let (mut is_large, mut growth) = (false, None::<Growth>);
         for Proposal { payload, .. } in &mut run.transactions {
-            is_large |= payload.are_large();
-            if let Some(more) = self.size.measure(payload) {
+            is_large |= payload.changes.are_large();
+            if let Some(more) = self.size.measure(&mut payload.changes, payload.added) {
                 growth = Some(growth.unwrap_or_default() + more);
             }
         }
@@ -121,7 +139,9 @@ impl<S: Schema> StoreState<S> {
         drop(serial);
         if let Some(run) = outdated {
             // An index was added or removed meanwhile.
-            let again = self.apply_all(&mut run.into_proposals(), source, after);
+            let proposals = run.transactions.into_iter();
+            let group = &mut proposals.map(|it| Incoming::of(it, Incoming::Decoded));
+            let again = self.apply_all(group, source, after);
             if again != Applied::Accepted {
                 return again;
             }
@@ -133,14 +153,31 @@ impl<S: Schema> StoreState<S> {
         result
     }
 
+    fn add_to(
+        &self,
+        run: &mut AppliedRun,
+        Proposal { id, epoch, payload }: Proposal<Incoming>,
+        recovering: bool,
+    ) -> Result<(), String> {
+        let payload = match payload {
+            Incoming::Decoded(content) => content,
+            Incoming::Payload(payload) => Content::of(self.schema, &*payload)
+                .map_err(|error| format!("it cannot be decoded: {error}"))?,
+        };
+        if !payload.are_checked {
+            self.unchecked.arrive(id.version);
+        }
+        run.add(Proposal { id, epoch, payload }, recovering)
+    }
+
     /// Lets a run change the tables in place, if the store is opening. Until the run is committed under the returned lock, the committed
-    /// state then has no tables. Only the log can read such a store, and [`StoreState::whole_snapshot`] waits for that lock.
+    /// state then has no tables. Only the log can read such a store, and [`StoreState::whole_state`] waits for that lock.
     ///
     /// User code cannot reach the store, so it may run under the lock.
     fn lend_tables<'a>(
         &'a self,
-        run: &mut AppliedRun<S>,
-        after: &mut AfterStep<'a, S>,
+        run: &mut AppliedRun,
+        after: &mut AfterStep<'a>,
     ) -> Option<MutexGuard<'a, ()>> {
         let serial = lock(&self.committing);
         if !self.is_opening.load(Ordering::Relaxed) {

@@ -5,21 +5,21 @@ use std::sync::Arc;
 use proposer::{Applied, FirstState, LogPosition, Proposal, RestoreError, Term};
 
 use super::StoreState;
-use super::applying::Source;
+use super::applying::{Incoming, Source};
 use crate::commit::encoded;
 use crate::saved;
 use crate::saved::loaded::Keep;
 use crate::saved::unchecked::Unchecked;
-use crate::schema::Schema;
 use crate::schema::codec::Record;
+use crate::schema::dyn_object::DynObject;
+use crate::schema::kind_def::Uniqueness;
 use crate::schema::read_back::only_reorders;
-use crate::schema::tables::Tables;
-use crate::view::snapshot::{Root, Snapshot};
+use crate::view::snapshot::Root;
 use crate::wait::panics::catch;
 use crate::wait::sync::atomic::{AtomicBool, Ordering};
 use crate::wait::sync::lock;
 
-impl<S: Schema> StoreState<S> {
+impl StoreState {
     /// Whether the log delivers past states, which may violate a unique index that a later release has added. Such an index is then
     /// *relaxed*: it accepts duplicates.
     pub(super) fn is_recovering(&self) -> bool {
@@ -27,10 +27,10 @@ impl<S: Schema> StoreState<S> {
     }
 
     /// Returns the committed state to a thread of the log, which may ask while a replay has the tables.
-    pub(super) fn whole_snapshot(&self) -> Snapshot<S> {
+    pub(super) fn whole_state(&self) -> Arc<Root> {
         let is_opening = self.is_opening.load(Ordering::Acquire);
         let _serial = is_opening.then(|| lock(&self.committing));
-        Snapshot::new(self.committed.load_shared())
+        self.committed.load_shared()
     }
 
     /// Records that the log has started.
@@ -65,12 +65,13 @@ impl<S: Schema> StoreState<S> {
                 .replace(Vec::new())
                 .unwrap_or_default()
         };
-        encoded::decode::<S>(encoded, take_evicted, |decoded| {
+        encoded::decode(self.schema, encoded, take_evicted, |decoded| {
             let mut decoded = decoded.into_iter();
             while let len @ 1.. = decoded.len().min(encoded::READ_AHEAD) {
                 let next = &decoded.as_slice()[..len];
                 encoded::read_ahead(&self.committed.load_shared().tables, next);
-                let group = &mut decoded.by_ref().take(len);
+                let next = decoded.by_ref().take(len);
+                let group = &mut next.map(|it| Incoming::of(it, Incoming::Decoded));
                 if self.apply_all(group, Source::Replay, &mut self.after_step())
                     != Applied::Accepted
                 {
@@ -89,33 +90,33 @@ impl<S: Schema> StoreState<S> {
     pub(crate) fn restore_inspected(
         &self,
         from: &mut dyn std::io::Read,
-        inspect: &(dyn Fn(&S::Any, &Record<'_>) + Sync),
+        inspect: &(dyn Fn(&DynObject, &Record<'_>) + Sync),
     ) -> Result<LogPosition, RestoreError> {
-        let fill = if self.is_recovering() {
-            Tables::filled_despite_conflicts
+        let uniqueness = if self.is_recovering() {
+            Uniqueness::Relaxed
         } else {
-            Tables::filled
+            Uniqueness::Enforced
         };
         let before = self.committed.load_shared();
         let has_objects = before.tables.objects() > 0;
-        let keep: Keep<'_, S> = &|object, record| {
-            if let Some(record) = record {
-                inspect(&object, record);
-            }
+        let keep: Keep<'_> = &|object, record| {
+            inspect(&object, record);
             Ok(Some(if has_objects {
                 before.tables.deduplicate(object)
             } else {
                 object
             }))
         };
-        let (position, mut tables) = saved::load::<S>(from, keep, fill)?;
+        let Root {
+            position,
+            mut tables,
+        } = saved::load(self.schema, from, keep, uniqueness)?;
         drop(before);
         let mut after = self.after_step();
         let serial = lock(&self.committing);
         let committed = self.committed.load_shared();
-        for kind in S::kinds() {
-            (kind.adopt_indexes)(&mut tables, &committed.tables).map_err(RestoreError::Object)?;
-        }
+        let adopted = tables.adopt_indexes(&committed.tables);
+        adopted.map_err(RestoreError::Object)?;
         // The recovery may have ended during the load.
         if !self.is_recovering() {
             tables.enforce_unique().map_err(RestoreError::Object)?;
@@ -153,13 +154,14 @@ impl<S: Schema> StoreState<S> {
         if let Some(inspector) = inspector {
             inspector.begin();
         }
-        let keep: Keep<'_, S> = &|object, record| {
-            if let Some((inspector, record)) = inspector.zip(record) {
-                inspector.inspect::<S>(&object, record);
+        let keep: Keep<'_> = &|object, record| {
+            if let Some(inspector) = inspector {
+                inspector.inspect(&object, record);
             }
             Ok(Some(object))
         };
-        let (origin, tables) = saved::load::<S>(from, keep, Tables::filled)?;
+        let backup = saved::load(self.schema, from, keep, Uniqueness::Enforced)?;
+        let origin = backup.position;
         let version = self.options.first_version(origin);
         let version = version.ok_or_else(|| saved::too_large(origin.version))?;
         let position = LogPosition {
@@ -168,7 +170,7 @@ impl<S: Schema> StoreState<S> {
             epoch: self.options.epoch_after(origin.epoch),
             ..LogPosition::default()
         };
-        let state = Snapshot::new(Arc::new(Root { position, tables }));
+        let state = Root { position, ..backup };
         let first = FirstState::new(origin, move |out| {
             saved::save(&state, &Unchecked::default(), out, &mut |_| {}).map(drop)
         });

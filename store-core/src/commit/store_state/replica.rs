@@ -1,26 +1,38 @@
 //! The calls of the log.
 
 use std::iter;
+use std::sync::Arc;
 
 use proposer::{
-    AbortReason, Applied, Change, FirstState, LogPosition, Outcome, Peer, Proposal, Replica,
-    RestoreError, Term, Version,
+    AbortReason, Applied, Change, DecodeError, FirstState, LogPosition, Outcome, Payload, Peer,
+    Proposal, Replica, RestoreError, Term, Version,
 };
 
 use super::StoreState;
-use super::applying::{Group, Source};
+use super::applying::Incoming;
 use crate::saved;
-use crate::schema::Schema;
-use crate::schema::changes::Changes;
+use crate::schema::logged::{self, Logged};
 use crate::wait::sync::atomic::Ordering;
 
-impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
-    fn apply(&self, proposal: Proposal<Changes<S>>) -> Applied {
+impl Replica for StoreState {
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        Ok(Arc::new(Logged::decode(self.schema, bytes)?))
+    }
+
+    fn formats(&self) -> Vec<u8> {
+        self.schema.formats()
+    }
+
+    fn check_formats(&self, formats: &[u8]) -> Result<(), DecodeError> {
+        self.schema.check_formats(formats)
+    }
+
+    fn apply(&self, proposal: Proposal) -> Applied {
         self.apply_group(&mut iter::once(proposal))
     }
 
-    fn apply_group(&self, group: &mut Group<'_, S>) -> Applied {
-        self.apply_all(group, Source::Log, &mut self.after_step())
+    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal>) -> Applied {
+        self.apply_incoming(&mut group.map(|it| Incoming::of(it, Incoming::Payload)))
     }
 
     fn replay(&self, encoded: &[Proposal<&[u8]>]) -> usize {
@@ -56,7 +68,7 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
     }
 
     fn save(&self, out: &mut dyn std::io::Write) -> std::io::Result<LogPosition> {
-        saved::save(&self.whole_snapshot(), &self.unchecked, out, &mut |_| {})
+        saved::save(&self.whole_state(), &self.unchecked, out, &mut |_| {})
     }
 
     fn state_bytes(&self) -> Option<u64> {
@@ -70,11 +82,11 @@ impl<S: Schema> Replica<Changes<S>> for StoreState<S> {
         self.restore_inspected(from, &|_, _| {})
     }
 
-    fn new_epoch_after(&self, last: LogPosition) -> Option<Change<Changes<S>>> {
+    fn new_epoch_after(&self, last: LogPosition) -> Option<Change> {
         Some(Change {
             version: self.options.leap(last.version, Version::ZERO)?,
             epoch: self.options.epoch_after(last.epoch),
-            payload: Vec::new().into(),
+            payload: logged::payload(Vec::new()),
         })
     }
 

@@ -4,25 +4,23 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
-use std::{io, mem};
+use std::{io, iter, mem};
 
-use proposer::internal::erased::{self, Decode, PayloadType};
 use proposer::{
     AbortReason, Applied, DecodeError, LogPosition, Outcome, Payload, Peer, Proposal, Proposer,
     Replica, RestoreError, StartError, Term,
 };
 
 use crate::commit::options::StoreOptions;
-use crate::commit::store_state::StoreState;
+use crate::commit::store_state::{Incoming, StoreState};
 use crate::object::codec::purpose;
 use crate::object::{distance, with_buffer};
 use crate::saved::inspection::{DroppedFields, FirstBackup, Inspection, counts, lock};
-use crate::schema::changes::Changes;
-use crate::schema::codec::{self, Record};
-use crate::schema::event::Event;
-use crate::schema::{AnyObject as _, Schema, kind_of};
-use crate::store::Store;
-use crate::store::open::open;
+use crate::schema::Schema;
+use crate::schema::codec::{Record, write_changes};
+use crate::schema::dyn_object::DynObject;
+use crate::schema::logged::Content;
+use crate::store::{Core, Store};
 use crate::view::snapshot::Snapshot;
 
 /// Like [`Store::with_options`]. If the log begins with a backup, now or later, [`dropped_from_first_backup`] then has the result.
@@ -30,43 +28,38 @@ use crate::view::snapshot::Snapshot;
 /// # Errors
 /// Like [`Store::with_options`].
 pub fn open_inspected<S: Schema>(
-    log: impl Proposer<Changes<S>>,
+    log: impl Proposer,
     options: StoreOptions,
     inspection: Inspection,
 ) -> Result<Store<S>, StartError> {
-    open(log, options, Some(FirstBackup::new(inspection)))
+    let first_backup = Some(FirstBackup::new(inspection));
+    Core::open(S::def(), Box::new(log), options, first_backup).map(Store::of)
 }
 
 /// Returns the fields that the store has dropped of the backup with which its log has begun.
 #[must_use]
 pub fn dropped_from_first_backup<S: Schema>(store: &Store<S>) -> DroppedFields {
-    let first = store.shared().first_backup.as_ref();
+    let first = store.core.shared.first_backup.as_ref();
     first.map_or_default(FirstBackup::dropped)
 }
 
-/// Like [`load`](super::load), but also returns the dropped fields. `read` must decode payloads with the function that it gets.
+/// Like [`load`](super::load), but also returns the dropped fields. `read` must decode payloads with the replica that it gets.
 pub fn load_inspected<S: Schema, T>(
     inspection: Inspection,
-    read: impl FnOnce(&erased::Replica, Decode) -> T,
+    read: impl FnOnce(&dyn Replica) -> T,
 ) -> (T, Snapshot<S>, DroppedFields) {
-    let inspector = Arc::new(Inspector::<S> {
-        state: StoreState::new(StoreOptions::default()),
+    let inspector = Inspector {
+        state: StoreState::new(S::def(), StoreOptions::default()),
         inspection,
         found: Mutex::default(),
-    });
-    let replica = erased::replica::<Logged<S>>(inspector.clone());
-    let result = read(&*replica, PayloadType::of::<Logged<S>>().decode);
-    let mut dropped = DroppedFields::new();
-    for paths in lock(&inspector.found).by_object.values() {
-        for path in &**paths {
-            *dropped.entry(path.clone()).or_default() += 1;
-        }
-    }
-    (result, inspector.state.snapshot(), dropped)
+    };
+    let result = read(&inspector);
+    let state = Snapshot::of(inspector.state.snapshot());
+    (result, state, inspector.dropped())
 }
 
-struct Inspector<S: Schema> {
-    state: StoreState<S>,
+struct Inspector {
+    state: StoreState,
     inspection: Inspection,
     found: Mutex<Found>,
 }
@@ -79,69 +72,86 @@ struct Found {
     shared: BTreeSet<Arc<BTreeSet<String>>>,
 }
 
-/// The changes of a transaction. A change has its stored bytes if its object may have dropped a field of them.
-struct Logged<S: Schema>(Changes<S>, Arc<[Option<Box<[u8]>>]>);
+/// A decoded transaction. A change has its stored bytes if its object may have dropped a field of them.
+struct Decoded {
+    content: Content,
+    stored: Vec<Option<Box<[u8]>>>,
+}
 
-fn id_of<S: Schema>(object: &S::Any) -> (usize, Vec<u8>) {
-    (object.ordinal(), (kind_of::<S>(object).key)(object))
+fn id_of(object: &DynObject) -> (usize, Vec<u8>) {
+    (object.ordinal(), object.key())
 }
 
 /// Whether any inspection may find a dropped field in a record.
-fn is_suspect<S: Schema>(object: &S::Any, record: &Record<'_>) -> bool {
-    counts::<S>(object, record)
+fn is_suspect(object: &DynObject, record: &Record<'_>) -> bool {
+    counts(record)
         && with_buffer(|kept| {
-            purpose::meets_stowed(|| (kind_of::<S>(object).encode)(object, kept))
+            purpose::meets_stowed(|| object.erased().encode(kept))
                 || distance(kept, record.body) > 0
         })
 }
 
-fn note<S: Schema>(found: &Mutex<Found>, object: &S::Any, paths: BTreeSet<String>) {
+fn note(found: &Mutex<Found>, object: &DynObject, paths: BTreeSet<String>) {
     if !paths.is_empty() {
-        let (id, paths, mut found) = (id_of::<S>(object), Arc::new(paths), lock(found));
+        let (id, paths, mut found) = (id_of(object), Arc::new(paths), lock(found));
         let paths = found.shared.get(&paths).cloned().unwrap_or(paths);
         found.shared.insert(Arc::clone(&paths));
         found.by_object.insert(id, paths);
     }
 }
 
-impl<S: Schema> Inspector<S> {
+impl Inspector {
     /// Inspects the changes of a proposal, and returns it as the store knows it.
-    fn pass(&self, proposal: Proposal<Logged<S>>) -> Proposal<Changes<S>> {
-        let Proposal { id, epoch, payload } = proposal;
-        let Logged(payload, stored) = payload;
-        for (change, stored) in payload.iter().zip(&*stored) {
+    fn pass(&self, Proposal { id, epoch, payload }: Proposal) -> Proposal<Incoming> {
+        let decoded = payload.downcast_ref();
+        let Decoded { content, stored } = decoded.expect("the payload is the result of `decode`");
+        for (change, stored) in content.changes.iter().zip(stored) {
             let mut found = lock(&self.found);
             if !found.by_object.is_empty() {
-                found.by_object.remove(&id_of::<S>(change.object()));
+                found.by_object.remove(&id_of(change.object()));
             }
             drop(found);
-            if let (Event::Created(new) | Event::Updated { new, .. }, Some(stored)) =
-                (change, stored)
-            {
-                note::<S>(&self.found, new, self.inspection.dropped::<S>(new, stored));
+            if let (Some(new), Some(stored)) = (change.added(), stored) {
+                note(&self.found, new, self.inspection.dropped(new, stored));
             }
         }
+        let payload = Incoming::Decoded(content.clone());
         Proposal { id, epoch, payload }
+    }
+
+    fn dropped(&self) -> DroppedFields {
+        let mut dropped = DroppedFields::new();
+        for paths in lock(&self.found).by_object.values() {
+            for path in &**paths {
+                *dropped.entry(path.clone()).or_default() += 1;
+            }
+        }
+        dropped
     }
 }
 
-impl<S: Schema> Replica<Logged<S>> for Inspector<S> {
-    fn apply(&self, proposal: Proposal<Logged<S>>) -> Applied {
-        self.state.apply(self.pass(proposal))
+impl Replica for Inspector {
+    fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
+        let mut stored = Vec::new();
+        let content = Content::decode(self.state.schema, bytes, |change, record| {
+            stored.push(is_suspect(change.object(), &record).then(|| record.body.into()));
+        })?;
+        Ok(Arc::new(Decoded { content, stored }))
     }
 
-    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal<Logged<S>>>) -> Applied {
-        self.state.apply_group(&mut group.map(|it| self.pass(it)))
+    fn apply(&self, proposal: Proposal) -> Applied {
+        self.apply_group(&mut iter::once(proposal))
+    }
+
+    fn apply_group(&self, group: &mut dyn Iterator<Item = Proposal>) -> Applied {
+        self.state
+            .apply_incoming(&mut group.map(|it| self.pass(it)))
     }
 
     fn restore(&self, from: &mut dyn io::Read) -> Result<LogPosition, RestoreError> {
         let found = Mutex::default();
         let position = self.state.restore_inspected(from, &|object, record| {
-            note::<S>(
-                &found,
-                object,
-                self.inspection.dropped_from::<S>(object, record),
-            );
+            note(&found, object, self.inspection.dropped_from(object, record));
         })?;
         *lock(&self.found) = mem::take(&mut *lock(&found));
         Ok(position)
@@ -165,29 +175,13 @@ impl<S: Schema> Replica<Logged<S>> for Inspector<S> {
     fn end(&self, _: AbortReason) {}
 }
 
-impl<S: Schema> Clone for Logged<S> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone(), Arc::clone(&self.1))
-    }
-}
-
-impl<S: Schema> Payload for Logged<S> {
+/// No log runs, so nobody stores it again.
+impl Payload for Decoded {
     fn encoded_len(&self) -> usize {
-        self.0.encoded_len()
+        self.content.changes.encoded_len()
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        self.0.encode(out);
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let changes = Changes::<S>::decode_unchecked(bytes)?;
-        let records = changes.iter().zip(codec::records(&changes, bytes));
-        let stored = records.map(|(change, record)| {
-            let record = record.filter(|record| is_suspect::<S>(change.object(), record))?;
-            Some(record.body.into())
-        });
-        let stored = stored.collect();
-        Ok(Self(changes, stored))
+        write_changes(&self.content.changes, |_| None, out);
     }
 }

@@ -16,55 +16,56 @@ use serde::de::DeserializeOwned;
 use self::style::{Form, Style};
 pub use self::survival::{check_decoded, encode_message};
 pub(in crate::object) use self::survival::{encode_canonical, encode_sorted};
-use crate::object::Object;
 pub use crate::object::codec::content_hash::content_hash;
-use crate::object::codec::measurement::Measurement;
+use crate::object::codec::findings::Findings;
 pub use crate::object::codec::plain::{NotPlain, Plain, Probe};
 use crate::object::codec::purpose::storing;
 pub use crate::object::codec::purpose::{comparing, decoding};
+use crate::object::encoding::Encoding;
 use crate::object::error::RuleError;
 pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 
-/// Checks that an object can be encoded, for [`Object::check_encoding`](crate::Object::check_encoding).
+/// Checks that an object can be encoded, for [`Encoding::check_encoding`](crate::Encoding::check_encoding).
 ///
 /// # Errors
 /// If serde cannot serialize a field. An example is a path that is not UTF-8. Also if it has more than 1 023 levels of structs, lists,
 /// maps and enums.
 pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
-    measure(object).map(drop)
+    count_checked(object).map(drop)
 }
 
-/// Checks and measures an object in one pass, for [`Object::measure_encoding`](crate::Object::measure_encoding).
+/// For the derive: does the work of [`check`] and [`encoded_len`] in one pass.
 ///
 /// # Errors
 /// Like [`check`].
-pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
+pub fn count_checked(object: &impl Serialize) -> Result<(usize, Findings), RuleError> {
     let style = Style::shallow(Form::Compact);
     Ok(match count(&style.of(object)) {
-        Ok(len) => Measurement::of(len, !style.depends_on_form(), style.fragile()),
-        // A deep object is not compared with its copy.
-        Err(_) => Measurement::of(deep_bytes(object)?.len(), true, style.fragile()),
+        Ok(len) => (len, findings(&style, false)),
+        Err(_) => (deep_bytes(object)?.len(), findings(&style, true)),
     })
 }
 
-/// For the derive: does the work of [`measure`] and [`encode`] in one pass.
+/// For the derive: does the work of [`check`] and [`encode`] in one pass.
 ///
 /// # Errors
 /// Like [`check`].
-pub fn encode_checked(
-    object: &impl Serialize,
-    out: &mut Vec<u8>,
-) -> Result<Measurement, RuleError> {
-    let (style, start) = (Style::shallow(Form::Compact), out.len());
+pub fn encode_checked(object: &impl Serialize, out: &mut Vec<u8>) -> Result<Findings, RuleError> {
+    let style = Style::shallow(Form::Compact);
     let is_deep = write_checked(&style.of(object), object, out)?;
-    Ok(Measurement::of(
-        out.len() - start,
-        is_deep || !style.depends_on_form(),
-        style.fragile(),
-    ))
+    Ok(findings(&style, is_deep))
+}
+
+#[inline]
+fn findings(style: &Style, is_deep: bool) -> Findings {
+    Findings {
+        // A deep object is not compared with its copy.
+        accepts_copies: is_deep || !style.depends_on_form(),
+        fragile: style.fragile(),
+    }
 }
 
 /// Writes a value with the names of its fields. Every encoder of the store goes through here.
@@ -109,7 +110,7 @@ fn deep_bytes(value: &impl Serialize) -> Result<Vec<u8>, RuleError> {
     written.map(|()| out.bytes).map_err(RuleError::new)
 }
 
-/// Appends an encoded object, for [`Object::encode`](crate::Object::encode).
+/// Appends an encoded object, for [`Encoding::encode`](crate::Encoding::encode).
 ///
 /// # Panics
 /// If the object cannot be encoded. [`check`] finds out.
@@ -117,7 +118,7 @@ pub fn encode(object: &impl Serialize, out: &mut Vec<u8>) {
     write_named(out, object).expect(CHECKED);
 }
 
-/// Returns the size of an encoded object without storing it, for [`Object::encoded_len`](crate::Object::encoded_len).
+/// Returns the size of an encoded object without storing it, for [`Encoding::encoded_len`](crate::Encoding::encoded_len).
 ///
 /// # Panics
 /// Like [`encode`].
@@ -146,11 +147,11 @@ pub(in crate::object) fn decode_as_is<T: DeserializeOwned>(bytes: &[u8]) -> Resu
     })
 }
 
-/// Like [`decode`], for [`Object::decode`].
+/// Like [`decode`], for [`Encoding::decode`].
 ///
 /// # Errors
 /// Also if the object is in the readable encoding, and the table's own encoding would lose a part of it.
-pub fn decode_object<O: Object + DeserializeOwned>(bytes: &[u8]) -> Result<O, DecodeError> {
+pub fn decode_object<O: Encoding + DeserializeOwned>(bytes: &[u8]) -> Result<O, DecodeError> {
     let object: O = decode(bytes)?;
     if bytes.starts_with(&[READABLE]) {
         object.check_decoded(None)?;

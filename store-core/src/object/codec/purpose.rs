@@ -100,7 +100,7 @@ pub(crate) fn renewing(encode: impl FnOnce()) -> Result<bool, DecodeError> {
     HAS_CHANGED.replace(outer)
 }
 
-/// Notes the result for one value. The encoder goes on after an error, because [`Object::encode`](crate::Object::encode) cannot fail.
+/// Notes the result for one value. The encoder goes on after an error, because [`Encoding::encode`](crate::Encoding::encode) cannot fail.
 pub(in crate::object) fn report(has_changed: Result<bool, DecodeError>) {
     HAS_CHANGED.with_borrow_mut(|all| {
         if let Ok(earlier) = *all {

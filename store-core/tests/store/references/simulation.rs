@@ -448,11 +448,11 @@ fn dangling<O: Modelled>(view: &Snapshot<Monitored>) -> Errors {
     found.iter().map(|(_, error)| fields(error)).collect()
 }
 
-fn row_of<O: Modelled>(event: &Event<Monitored>) -> Option<(Id, Row)> {
+fn row_of<O: Modelled>(event: &Event) -> Option<(Id, Row)> {
     Some(event.of::<O>()?.object().row())
 }
 
-fn ids(events: &[Event<Monitored>]) -> BTreeSet<Id> {
+fn ids(events: &[Event]) -> BTreeSet<Id> {
     let rows = events
         .iter()
         .flat_map(|event| for_each_table!(row_of(event)));
@@ -460,7 +460,7 @@ fn ids(events: &[Event<Monitored>]) -> BTreeSet<Id> {
 }
 
 /// Passes the new transactions to the follower, and returns their events.
-fn replicate(watch: &mut Subscription<Monitored>, follower: &Follower) -> Vec<Event<Monitored>> {
+fn replicate(watch: &mut Subscription<Monitored>, follower: &Follower) -> Vec<Event> {
     let mut events = Vec::new();
     while let Ok(batch) = watch.try_recv() {
         let change = proposer::Change {
@@ -474,7 +474,7 @@ fn replicate(watch: &mut Subscription<Monitored>, follower: &Follower) -> Vec<Ev
     events
 }
 
-fn check_events(effects: Vec<Effect>, events: &[Event<Monitored>]) {
+fn check_events(effects: Vec<Effect>, events: &[Event]) {
     let mut events = events.iter();
     let mut next = |is_deletion| {
         let event = events.next().expect("an event is missing");

@@ -336,12 +336,12 @@ pub(super) fn fields(error: &ReferenceError) -> String {
     describe!(Missing: "missing", InUse: "in use", CascadeTooLarge: "too large")
 }
 
-pub(super) fn encoded_len(changes: &[Event<Monitored>]) -> usize {
+pub(super) fn encoded_len(changes: &[Event]) -> usize {
     Changes::from(changes.to_vec()).encoded_len()
 }
 
-pub(super) fn describe(changes: &[Event<Monitored>]) -> String {
-    fn of<O: Kind<Monitored>>(event: &Event<Monitored>) -> Option<String> {
+pub(super) fn describe(changes: &[Event]) -> String {
+    fn of<O: Kind<Monitored>>(event: &Event) -> Option<String> {
         Some(match event.of::<O>()? {
             Change::Created(object) => format!("+{}", name(&**object)),
             Change::Updated { new, .. } => format!("~{}", name(&**new)),

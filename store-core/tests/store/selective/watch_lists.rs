@@ -22,7 +22,7 @@ fn watch(random: &mut Random) -> Watch<Tables> {
     let field = [Field::Id, Field::Number, Field::App][random.below(3)];
     let key = u32::try_from(random.below(2 * OBJECTS as usize)).unwrap();
     let query = field.query(key..key + 1);
-    let is_even = |event: &Event<Tables>| event.of::<Item>().unwrap().object().state.0 == 0;
+    let is_even = |event: &Event| event.of::<Item>().unwrap().object().state.0 == 0;
     match random.below(7) {
         0 => Watch::query(query.and(Field::State.query(1..2))),
         1 => Watch::query(query.or(Field::App.query(key + 7..key + 9))),

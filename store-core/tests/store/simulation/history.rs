@@ -18,7 +18,7 @@ pub(crate) struct History {
 pub(crate) struct Past {
     pub(crate) state: State,
     /// The changes of this transaction, with their old objects.
-    pub(crate) events: Vec<Event<Runner>>,
+    pub(crate) events: Vec<Event>,
     pub(crate) digest: u64,
     pub(crate) epoch: Option<Epoch>,
     /// The client's operation in this transaction: one, or none for a restore.
@@ -128,7 +128,7 @@ impl History {
     }
 }
 
-fn operation(event: &Event<Runner>) -> Option<String> {
+fn operation(event: &Event) -> Option<String> {
     match event {
         Event::Created(AnyObject::Worker(worker))
         | Event::Updated {

@@ -43,10 +43,7 @@ impl MemberStore {
     }
 
     /// Returns a predicate that accepts every event, and reports events whose state is not readable yet.
-    pub(crate) fn readable(
-        &self,
-        report: Report,
-    ) -> impl Fn(&Event<Runner>) -> bool + Send + Sync + use<> {
+    pub(crate) fn readable(&self, report: Report) -> impl Fn(&Event) -> bool + Send + Sync + use<> {
         let member = self.clone();
         move |event| {
             let written = match event {

@@ -96,7 +96,7 @@ fn add_largest(all: &mut BTreeMap<Version, usize>, buffer: &BTreeMap<Version, us
 }
 
 /// Returns the size of the old and the new objects.
-fn bytes(events: &[Event<Runner>]) -> usize {
+fn bytes(events: &[Event]) -> usize {
     let objects = events.iter().flat_map(|it| [Some(it.object()), it.old()]);
     let creations = objects.flatten().cloned().map(Event::Created);
     creations.map(|it| Runner::encoded_change_len(&it)).sum()

@@ -47,7 +47,7 @@ impl Scope {
     }
 
     /// Whether the object of an event is in the scope, before or after the change.
-    pub(crate) fn sees(self, event: &Event<Runner>) -> bool {
+    pub(crate) fn sees(self, event: &Event) -> bool {
         self.holds(event.object()) || event.old().is_some_and(|old| self.holds(old))
     }
 }
@@ -93,7 +93,7 @@ impl State {
     ///
     /// # Errors
     /// If the event does not match the state.
-    pub(crate) fn follow(&mut self, event: &Event<Runner>, scope: Scope) -> Result<(), String> {
+    pub(crate) fn follow(&mut self, event: &Event, scope: Scope) -> Result<(), String> {
         let object = event.object();
         let key = key_of(object);
         let known = self.0.get(&key).map(|item| &item.text);

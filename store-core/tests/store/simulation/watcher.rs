@@ -219,7 +219,7 @@ impl Watcher {
         &'a self,
         version: Version,
         history: &'a History,
-    ) -> impl Iterator<Item = &'a Event<Runner>> {
+    ) -> impl Iterator<Item = &'a Event> {
         let events = history
             .at(version)
             .into_iter()
@@ -275,7 +275,7 @@ pub(crate) fn watch_of(scope: Scope) -> Watch<Runner> {
     }
 }
 
-fn objects<'a>(events: impl Iterator<Item = &'a Event<Runner>>) -> Vec<String> {
+fn objects<'a>(events: impl Iterator<Item = &'a Event>) -> Vec<String> {
     events
         .map(|event| format!("{:?}", event.object()))
         .collect()

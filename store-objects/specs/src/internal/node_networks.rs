@@ -8,7 +8,7 @@
 
 use std::collections::HashMap;
 
-use store_core::{Object, Read as _, Snapshot};
+use store_core::{Encoding, Read as _, Snapshot};
 use store_objects::wire::{Network, NetworkAttachment, Node, Shared};
 use store_objects::{Id, Orchestration, network};
 
@@ -22,7 +22,7 @@ pub fn abbreviate(attachments: &mut [NetworkAttachment]) {
         if is_abbreviated(network) || network::is_ingress(network) {
             continue;
         }
-        bytes += Object::encoded_len(&**network);
+        bytes += Encoding::encoded_len(&**network);
         if bytes > WHOLE_BYTES_MAX {
             *network = Shared::new(Network {
                 id: network.id.clone(),

@@ -66,9 +66,7 @@ pub(crate) async fn run(store: Store<Orchestration>) {
 
 /// Waits for a transaction, and returns its events with those of all later ones so far. Hundreds of nodes may join together, and one write
 /// can store the certificates of all. Returns `None` if any node may have changed.
-async fn next_events(
-    changes: &mut Follow<Orchestration>,
-) -> Result<Option<Vec<Event<Orchestration>>>, WatchEnd> {
+async fn next_events(changes: &mut Follow<Orchestration>) -> Result<Option<Vec<Event>>, WatchEnd> {
     let mut events = Vec::new();
     loop {
         let next = tokio::select! {
@@ -141,7 +139,7 @@ impl Signing {
     pub(super) fn observe(
         &mut self,
         view: &Snapshot<Orchestration>,
-        events: &[Event<Orchestration>],
+        events: &[Event],
         now: SystemTime,
     ) -> Updates {
         if events.iter().any(has_new_settings) {
@@ -149,7 +147,7 @@ impl Signing {
         }
         let ids = events
             .iter()
-            .filter_map(|event| Node::unwrap(event.object()));
+            .filter_map(|event| event.object().of::<Node>());
         let ids: BTreeSet<_> = ids.map(|node| node.key()).collect();
         if let Some(old) = &mut self.old {
             for id in &ids {
@@ -198,7 +196,7 @@ impl Signing {
 }
 
 /// Whether an event changes the root of the cluster, or the settings for certificates.
-fn has_new_settings(event: &Event<Orchestration>) -> bool {
+fn has_new_settings(event: &Event) -> bool {
     let Some(change) = event.of::<Cluster>() else {
         return false;
     };

@@ -107,7 +107,7 @@ async fn gather(tasks: &mut Follow<Orchestration>) -> Result<Gathered, WatchEnd>
 }
 
 /// Returns the task of an event that matters to its node, and whether to send the task. One that has only ended releases its secrets.
-fn changed(event: &Event<Orchestration>) -> Option<(&Task, bool)> {
+fn changed(event: &Event) -> Option<(&Task, bool)> {
     match event.of::<Task>()? {
         Change::Updated {
             old: Some(old),

@@ -7,7 +7,7 @@ use stated_manager::cluster::{Cluster as Managers, ManagerStatus};
 use stated_manager::gossip;
 use stated_manager::peer::{Dialled, Peer, Reached};
 use stated_manager::shutdown::Shutdown;
-use store_core::{Change, Event, Kind as _, Read as _, Snapshot, Watch, WriteTx};
+use store_core::{Change, DynObject, Event, Read as _, Snapshot, Watch, WriteTx};
 use store_objects::pairing::{self, LOCAL_ADDRESSES_LABEL};
 use store_objects::wire::node_status::State;
 use store_objects::wire::{
@@ -193,9 +193,9 @@ fn register(
     Ok(())
 }
 
-fn has_new_root_or_keys(event: &Event<Orchestration>) -> bool {
+fn has_new_root_or_keys(event: &Event) -> bool {
     let sent = |object| {
-        let cluster = Cluster::unwrap(object)?;
+        let cluster = DynObject::of::<Cluster>(object)?;
         Some((
             &cluster.root_ca.as_ref()?.ca_cert,
             &cluster.network_bootstrap_keys,
@@ -205,7 +205,7 @@ fn has_new_root_or_keys(event: &Event<Orchestration>) -> bool {
 }
 
 /// Whether an event adds or removes a manager, or changes its addresses.
-fn has_new_manager(event: &Event<Orchestration>) -> bool {
+fn has_new_manager(event: &Event) -> bool {
     let address = |node: &Node| {
         let local = pairing::label(node, LOCAL_ADDRESSES_LABEL).map(str::to_owned);
         Some((node.manager_status.as_ref()?.addr.clone(), local))

@@ -109,7 +109,8 @@ fn parse(entry: WatchEntry) -> Result<Watch<Orchestration>, Invalid> {
     Ok(
         indexed::watch(kind, &filters).filter_ignoring_old(move |event| {
             i32::from(action(event)) & mask != 0
-                && filters.iter().all(|by| holds(by, event.object()))
+                && StoreObject::of(event.object())
+                    .is_some_and(|object| filters.iter().all(|by| holds(by, &object)))
         }),
     )
 }

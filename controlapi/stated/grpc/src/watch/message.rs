@@ -6,10 +6,10 @@
 use controlapi::internal::public_object;
 use orchestrator::fill_in_networks;
 use store_core::{Event, EventBatch, Store};
-use store_objects::Orchestration;
 use store_objects::wire::object::Object as Kind;
 use store_objects::wire::watch_message::Event as EventMessage;
 use store_objects::wire::{Version, WatchActionKind, WatchMessage};
+use store_objects::{Orchestration, StoreObject};
 
 /// Returns the message for one transaction: its version and its changes, in order.
 pub(super) fn message(
@@ -18,7 +18,8 @@ pub(super) fn message(
     include_old: bool,
 ) -> WatchMessage {
     let public = |stored| {
-        let mut object = public_object(stored);
+        let stored = StoreObject::of(stored).expect("the store has only these tables");
+        let mut object = public_object(&stored);
         if let Some(Kind::Node(node)) = &mut object.object {
             fill_in_networks(&store.partial_view(), [node]);
         }
@@ -38,7 +39,7 @@ pub(super) fn message(
 }
 
 /// Returns the kind of change.
-pub(super) const fn action(event: &Event<Orchestration>) -> WatchActionKind {
+pub(super) const fn action(event: &Event) -> WatchActionKind {
     match event {
         Event::Created(_) => WatchActionKind::WatchActionCreate,
         Event::Updated { .. } => WatchActionKind::WatchActionUpdate,

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::style::{Form, Style};
-use crate::object::codec::measurement::Measurement;
+use crate::object::codec::findings::Findings;
 use crate::object::error::RuleError;
 use crate::object::nesting::READABLE;
 
@@ -15,34 +15,37 @@ pub const MARK: u8 = READABLE;
 /// # Errors
 /// Like [`check`](super::check).
 pub fn check(object: &impl Serialize) -> Result<(), RuleError> {
-    measure(object).map(drop)
+    count_checked(object).map(drop)
 }
 
-/// Like [`measure`](super::measure), for the readable encoding.
+/// Like [`count_checked`](super::count_checked), for the readable encoding.
 ///
 /// # Errors
 /// Like [`check`](super::check).
-pub fn measure(object: &impl Serialize) -> Result<Measurement, RuleError> {
+pub fn count_checked(object: &impl Serialize) -> Result<(usize, Findings), RuleError> {
     let shallow = Style::shallow(Form::Readable);
     let len = super::count(&shallow.of(object)).or_else(|_| {
         super::deep_bytes(&Style::new(Form::Readable).of(object)).map(|bytes| bytes.len())
     })?;
-    Ok(Measurement::of(1 + len, false, shallow.fragile()))
+    Ok((1 + len, findings(&shallow)))
 }
 
 /// Like [`encode_checked`](super::encode_checked), for the readable encoding.
 ///
 /// # Errors
 /// Like [`check`].
-pub fn encode_checked(
-    object: &impl Serialize,
-    out: &mut Vec<u8>,
-) -> Result<Measurement, RuleError> {
+pub fn encode_checked(object: &impl Serialize, out: &mut Vec<u8>) -> Result<Findings, RuleError> {
     let (shallow, deep) = (Style::shallow(Form::Readable), Style::new(Form::Readable));
-    let start = out.len();
     out.push(MARK);
     super::write_checked(&shallow.of(object), &deep.of(object), out)?;
-    Ok(Measurement::of(out.len() - start, false, shallow.fragile()))
+    Ok(findings(&shallow))
+}
+
+fn findings(style: &Style) -> Findings {
+    Findings {
+        accepts_copies: false,
+        fragile: style.fragile(),
+    }
 }
 
 /// Like [`encode`](super::encode), for the readable encoding.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::style::{Form, Style};
-use super::{decode, deep_bytes, flattened, measure, write_named};
+use super::{count_checked, decode, deep_bytes, flattened, write_named};
 use crate::object::codec::fragile::Fragile;
 use crate::object::codec::purpose::{self, Purpose};
 use crate::object::error::RuleError;
@@ -18,7 +18,7 @@ use crate::object::{distance, with_buffer};
 const REMEDY: &str = "one of its values, such as an address, does not survive the compact encoding; add `#[object(readable)]` before \
     the struct";
 
-/// Checks that the compact encoding has lost nothing, for [`Object::check_decoded`](crate::Object::check_decoded).
+/// Checks that the compact encoding has lost nothing, for [`Encoding::check_decoded`](crate::Encoding::check_decoded).
 ///
 /// # Errors
 /// If the object changes or cannot be decoded, and the [readable](super::readable) encoding would keep more of it.
@@ -28,7 +28,7 @@ pub fn check_decoded<T: Serialize + DeserializeOwned + Send>(
 ) -> Result<(), RuleError> {
     // Usually no value depends on the form, and then the two encodings are the same.
     let is_kept = |decoded| {
-        measure(object).map_or(true, |measured| measured.accepts_copies)
+        count_checked(object).map_or(true, |(_, found)| found.accepts_copies)
             || difference(object, decoded) == Some(0)
     };
     if decoded.is_some_and(is_kept) || !needs_readable(object) {
@@ -61,7 +61,7 @@ pub fn encode_message<T: Serialize + DeserializeOwned + Send>(
 
 /// Returns what a value has that the encoding may lose.
 fn fragile_parts(value: &impl Serialize) -> Fragile {
-    measure(value).map_or_default(|measured| measured.fragile)
+    count_checked(value).map_or_default(|(_, found)| found.fragile)
 }
 
 /// Like [`encode_message`], but also sorts flattened fields, and leaves the check of the fragile parts to the caller.

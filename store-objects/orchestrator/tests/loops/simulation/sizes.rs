@@ -26,7 +26,7 @@ impl Log {
 
     fn check(&mut self) {
         while let Ok(batch) = self.0.try_recv() {
-            let bytes: usize = batch.iter().map(Orchestration::encoded_change_len).sum();
+            let bytes: usize = batch.iter().map(Event::encoded_len).sum();
             assert!(bytes <= LIMIT, "a transaction has {bytes} bytes");
         }
     }

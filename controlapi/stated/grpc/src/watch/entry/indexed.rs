@@ -6,7 +6,7 @@ use store_core::{Index, Kind, Object, Query, Watch};
 use store_objects::wire::select_by::By;
 use store_objects::wire::{self, IndexEntry, Node, Resource, SelectByCustom, Task};
 use store_objects::{
-    Annotated as _, FoldedName, Id, Orchestration, StoreObject, for_kinds, node, resource, task,
+    Annotated as _, FoldedName, Id, Orchestration, for_kinds, node, resource, task,
 };
 
 /// Returns a watch of at least those changes of a kind whose object meets all filters.
@@ -29,7 +29,7 @@ pub(super) fn watch(kind: String, filters: &[By]) -> Watch<Orchestration> {
         let of_resource = |by: &By| of_any(by, resource::BY_NAME, resource::BY_CUSTOM);
         // Like all filters, the kind is that after the change. So the watch needs no old objects to resume.
         of(resource::BY_KIND.eq(&kind), filters, of_resource).filter_ignoring_old(
-            move |event| matches!(event.object(), StoreObject::Resource(resource) if resource.kind == kind),
+            move |event| matches!(event.object().of::<Resource>(), Some(resource) if resource.kind == kind),
         )
     })
 }

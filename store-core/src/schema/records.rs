@@ -1,0 +1,137 @@
+//! The buffer in which a transaction owns the encodings of its objects.
+//!
+//! Invariant: the record at each position belongs to the change at that position.
+
+use std::ops::Range;
+
+use smallvec::SmallVec;
+
+use crate::schema::codec::{Record, change_len};
+use crate::schema::kind_def::KindDef;
+
+/// What a transaction knows about the encoding of an object.
+#[derive(Clone)]
+pub(crate) struct Body {
+    format: u32,
+    len: usize,
+    /// Its start in the buffer. `None` if the object was only counted: the log then encodes it, outside the writer lock.
+    start: Option<usize>,
+}
+
+impl Body {
+    /// Describes an object of this size in the current format, without its bytes.
+    pub(crate) const fn counted(kind: &KindDef, len: usize) -> Self {
+        Self {
+            format: kind.format,
+            len,
+            start: None,
+        }
+    }
+
+    pub(crate) const fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Returns the size of its change in the log.
+    pub(crate) fn change_len(&self, kind: &KindDef) -> usize {
+        change_len(kind, self.format, self.len)
+    }
+
+    fn range(&self) -> Option<Range<usize>> {
+        self.start.map(|start| start..start + self.len)
+    }
+}
+
+/// The records of a transaction's changes.
+#[derive(Default)]
+pub(crate) struct Records {
+    /// False if nobody is likely to read the bytes, as with a log in memory.
+    keeps_bytes: bool,
+    bytes: Vec<u8>,
+    /// The end of the bytes that `bodies` refer to. Later ones belong to a write that is under way, or has failed.
+    end: usize,
+    bodies: SmallVec<Body, 1>,
+}
+
+/// A state of [`Records`] to which they can go back.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Mark {
+    pub(crate) changes: usize,
+    end: usize,
+}
+
+impl Records {
+    pub(crate) fn new(keeps_bytes: bool) -> Self {
+        Self {
+            keeps_bytes,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) const fn keeps_bytes(&self) -> bool {
+        self.keeps_bytes
+    }
+
+    /// Copies the record of the next change into the buffer. It stays only if [`Records::push`] gets the result before the next call.
+    pub(crate) fn stage(&mut self, record: Record<'_>) -> Body {
+        let (format, len) = (record.format, record.body.len());
+        if self.keeps_bytes {
+            self.bytes.truncate(self.end);
+            self.bytes.extend_from_slice(record.body);
+        }
+        debug_assert!(
+            self.keeps_bytes || format == record.kind.format,
+            "an object is encoded again only in its current format"
+        );
+        let start = self.keeps_bytes.then_some(self.end);
+        Body { format, len, start }
+    }
+
+    /// Adds the record of the next change.
+    pub(crate) fn push(&mut self, body: Body) {
+        if let Some(range) = body.range() {
+            debug_assert!(
+                range == (self.end..self.bytes.len()),
+                "the body was staged last"
+            );
+            self.end = range.end;
+        }
+        self.bodies.push(body);
+    }
+
+    pub(crate) fn body(&self, at: usize) -> &Body {
+        &self.bodies[at]
+    }
+
+    /// Returns the record of a change of this kind, unless it was only counted.
+    pub(crate) fn get(&self, at: usize, kind: &'static KindDef) -> Option<Record<'_>> {
+        let body = &self.bodies[at];
+        Some(Record {
+            format: body.format,
+            ..Record::new(kind, &self.bytes[body.range()?])
+        })
+    }
+
+    pub(crate) fn mark(&self) -> Mark {
+        Mark {
+            changes: self.bodies.len(),
+            end: self.end,
+        }
+    }
+
+    pub(crate) fn go_back_to(&mut self, mark: Mark) {
+        self.bodies.truncate(mark.changes);
+        self.end = mark.end;
+    }
+
+    /// Frees the spare room, because a log may keep the records for long.
+    pub(crate) fn seal(&mut self) {
+        self.bytes.truncate(self.end);
+        self.bytes.shrink_to_fit();
+    }
+
+    /// Returns the size of the buffer.
+    pub(crate) const fn bytes(&self) -> usize {
+        self.end
+    }
+}

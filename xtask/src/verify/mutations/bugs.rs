@@ -342,9 +342,9 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a leader answers transactions without changes without asking its quorum",
-        file: "proposer/raft/src/raft/mod.rs",
-        original: "Some(&*self.shared)",
-        replacement: "if BUG { None } else { Some(&*self.shared) }",
+        file: "proposer/raft/src/raft/cluster.rs",
+        original: "self.shared.confirm(term, confirmation);",
+        replacement: "if BUG { confirmation.answer(Ok(())) } else { self.shared.confirm(term, confirmation) }",
     },
     Edit {
         what: "nobody completes a change of the voters whose leader was lost",

@@ -118,7 +118,7 @@ fn store_actions(criterion: &mut Criterion, store: &Store<Orchestration>) {
     let view = store.view();
     let tasks = view.find(Query::<Task>::all()).take(ACTIONS as usize);
     let changes: Vec<_> = tasks
-        .map(|task| Event::Created(Task::wrap(task.clone())))
+        .map(|task| Event::Created(StoreObject::Task(task.clone()).into()))
         .collect();
     let encode = || {
         let mut bytes = Vec::new();

@@ -1,9 +1,12 @@
 //! Kinds: the object types of a schema, and their rules.
 
+use std::sync::Arc;
+
 use crate::engine::TableDef;
 use crate::object::Object;
 use crate::object::error::RuleError;
 use crate::schema::Schema;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::ObjectType;
 use crate::schema::tables::StateView;
 
@@ -17,6 +20,12 @@ pub trait Kind<S: Schema>: Object {
     /// Returns the operations of the store on this kind.
     #[doc(hidden)]
     fn object_type() -> &'static ObjectType;
+
+    /// Puts an object into the enum of the schema, as [`Store::restore_objects`](crate::Store::restore_objects) takes it.
+    fn wrap(object: Arc<Self>) -> S::Any {
+        let any = DynObject::new::<S, Self>(object).to_any::<S>();
+        any.expect("the enum of a schema has each of its kinds")
+    }
 
     /// Returns the definition of the table.
     fn table() -> &'static TableDef<Self>;

@@ -5,7 +5,7 @@ use std::hash::{BuildHasherDefault, DefaultHasher};
 
 use proposer::testing::Random;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
-use store_core::{DecodeError, Meta, Object, Schema, schema};
+use store_core::{Encoding, DecodeError, Meta, Object, Schema, schema};
 
 #[derive(Debug)]
 pub(crate) struct Tables;
@@ -253,6 +253,17 @@ impl Object for Note {
         self.meta = meta;
     }
 
+    fn tombstone(&self) -> Option<Self> {
+        let (meta, text) = (Meta::default(), ",".to_owned());
+        Some(Self {
+            meta,
+            text,
+            ..self.clone()
+        })
+    }
+}
+
+impl Encoding for Note {
     fn encode(&self, out: &mut Vec<u8>) {
         self.meta.encode(out);
         out.extend([self.left, self.right]);
@@ -277,14 +288,5 @@ impl Object for Note {
 
     fn encoded_len(&self) -> usize {
         self.text.len()
-    }
-
-    fn tombstone(&self) -> Option<Self> {
-        let (meta, text) = (Meta::default(), ",".to_owned());
-        Some(Self {
-            meta,
-            text,
-            ..self.clone()
-        })
     }
 }

@@ -9,6 +9,7 @@ use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{AbortReason, Loopback};
 use proposer_journal::{Journal, JournalOptions};
+use store_core::Encoding;
 use store_core::ItemError::{Rejected, TooLarge};
 use store_core::{
     BatchReport, CreateError, EachError, Object, Operation, Query, Read, Store, StoreOptions,

@@ -239,7 +239,7 @@ fn records(store: &LocalStore) -> Vec<Vec<u8>> {
     let mut records = Vec::new();
     store.view().for_each(|object| {
         let mut record = Vec::new();
-        Runner::def().write_record(&object, &mut record);
+        Runner::def().write_record(&object.into(), &mut record);
         records.push(record);
     });
     records

@@ -10,7 +10,7 @@ use proposer::{Applied, Loopback, Payload as _, Proposal};
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::{
-    Changes, Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Table, WriteError,
+    Event, Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Table, WriteError,
     WriteTx, schema,
 };
 
@@ -134,12 +134,12 @@ fn passes_of_writes(store: &Store<Tables>, len: usize) -> [usize; 3] {
 }
 
 #[test]
-fn a_write_in_memory_measures_its_object_once() {
+fn a_write_in_memory_serializes_its_object_and_the_copy() {
     let store = Store::<Tables>::new(Loopback::new()).unwrap();
     for len in [0, 5_000] {
-        // No bytes are kept, so the round trip encodes the object and its copy.
+        // An exact object is only counted, so its check has to encode it, too.
         let exact = 1 + 2 * EXACT_CHECK;
-        assert_eq!(passes_of_writes(&store, len), [1 + 2, exact, exact]);
+        assert_eq!(passes_of_writes(&store, len), [2, exact, exact]);
     }
 }
 
@@ -161,21 +161,6 @@ fn a_journal_and_a_quota_only_measure_the_old_object() {
     assert_eq!(open().stats().state_bytes, size);
 }
 
-/// Nothing would empty the cache of that thread, so it would hold the memory of objects that are long gone.
-#[test]
-fn a_thread_that_borrows_a_transaction_keeps_nothing() {
-    let dir = tempfile::tempdir().unwrap();
-    let journal = Journal::open_or_create(dir.path(), JournalOptions::default()).unwrap();
-    let store = Store::<Tables>::new(journal).unwrap();
-    let weak_counts = store.update(|tx| {
-        let mut write = || tx.upsert(Plain::default()).map(|it| Arc::weak_count(&it));
-        let borrowed = thread::scope(|scope| scope.spawn(&mut write).join().unwrap())?;
-        Ok::<_, WriteError>([borrowed, write()?])
-    });
-    assert_eq!(weak_counts.unwrap().value, [0, 1]);
-    assert_eq!(Arc::weak_count(store.view().get::<Plain>(&0).unwrap()), 0);
-}
-
 #[test]
 fn a_replay_serializes_nothing() {
     let logs = [Manual::new(), Manual::new()];
@@ -193,7 +178,8 @@ fn a_replay_serializes_nothing() {
     assert_eq!((calls(replay), DECODED.get() - decoded), (0, 1));
 }
 
-/// The log and the size of the state take the bytes that the writes have made, whatever else the transaction did.
+/// The log and the size of the state take the bytes that the writes have made, whatever else the transaction did. A follower has the
+/// bytes that it got.
 #[test]
 fn the_prepared_bytes_are_the_encoding_of_the_changes() {
     fn write(tx: &mut WriteTx<'_, Tables>, random: &mut Random) -> Result<(), WriteError> {
@@ -237,13 +223,14 @@ fn the_prepared_bytes_are_the_encoding_of_the_changes() {
                     tx.upsert(Plain::default())
                 });
                 let mut proposal = logs[0].proposals().remove(0);
-                let (mut prepared, mut encoded) = (Vec::new(), Vec::new());
-                assert_eq!(calls(|| proposal.payload.encode(&mut prepared)), 0);
-                // The first encoding has taken the prepared bytes, so a log that keeps the payload does not keep them.
-                assert!(calls(|| proposal.payload.encode(&mut encoded)) > 0);
-                assert!(prepared == encoded && proposal.payload.encoded_len() == encoded.len());
+                let mut prepared = Vec::new();
+                assert_eq!(calls(|| prepared = proposal.payload.to_vec()), 0);
+                assert_eq!(proposal.payload.encoded_len(), prepared.len());
+                let changes = Tables::def().decode_changes(&prepared).unwrap();
+                assert_eq!(changes.iter().map(Event::encoded_len).sum::<usize>(), prepared.len());
                 logs[0].commit(1);
-                proposal.payload = Changes::decode(&prepared).unwrap();
+                proposal.payload = logs[1].replica().decode(&prepared).unwrap();
+                assert_eq!(calls(|| assert!(proposal.payload.to_vec() == prepared)), 0);
                 assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
 
                 let (counted, mut saved) = (Manual::new(), Vec::new());
@@ -290,7 +277,7 @@ fn only_the_program_and_a_digest_decode_a_stowed_value() {
             let (mut proposal, mut bytes) = (logs[0].proposals().remove(0), Vec::new());
             logs[0].commit(1);
             proposal.payload.encode(&mut bytes);
-            proposal.payload = Changes::decode(&bytes).unwrap();
+            proposal.payload = logs[1].replica().decode(&bytes).unwrap();
             assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
         }
         follower.pack_history(follower.view().version());
@@ -302,7 +289,6 @@ fn only_the_program_and_a_digest_decode_a_stowed_value() {
     assert_eq!(leader.view().digest(), restored.view().digest());
 }
 
-/// The first object of a table is always decoded.
 #[test]
 fn a_save_decodes_only_objects_that_were_never_checked() {
     let logs = [Manual::new(), Manual::new(), Manual::new()];
@@ -318,7 +304,7 @@ fn a_save_decodes_only_objects_that_were_never_checked() {
         let (mut proposal, mut bytes) = (logs[0].proposals().remove(0), Vec::new());
         logs[0].commit(1);
         proposal.payload.encode(&mut bytes);
-        proposal.payload = Changes::decode(&bytes).unwrap();
+        proposal.payload = logs[1].replica().decode(&bytes).unwrap();
         assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
     }
     let decoded = |store: &Store<Tables>, out: &mut Vec<u8>| {
@@ -326,10 +312,10 @@ fn a_save_decodes_only_objects_that_were_never_checked() {
         store.save(out).unwrap();
         DECODED.get()
     };
-    assert_eq!(decoded(&leader, &mut saved), 1);
+    assert_eq!(decoded(&leader, &mut saved), 0);
     logs[2].replica().restore(&mut saved.as_slice()).unwrap();
     let stores = [&follower, &restored, &restored];
-    assert_eq!(stores.map(|store| decoded(store, &mut saved)), [1, 5, 1]);
+    assert_eq!(stores.map(|store| decoded(store, &mut saved)), [0, 5, 0]);
 }
 
 /// The log trusts the size of an exact object. Values with more than 128 levels are measured in another way.
@@ -341,7 +327,7 @@ fn the_measured_size_is_that_of_the_encoding() {
             tx.upsert(object)?;
             Tables::def().encode_changes(tx.changes(), &mut encoded);
             assert_eq!(tx.bytes(), encoded.len());
-            assert_eq!(Tables::encoded_change_len(&tx.changes()[0]), encoded.len());
+            assert_eq!(tx.changes()[0].encoded_len(), encoded.len());
             Ok::<_, store_core::WriteError>(())
         });
         written.wait().unwrap();

@@ -6,6 +6,7 @@ use std::num::NonZeroU8;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use store_core::Encoding as _;
 use store_core::{Index, Meta, Object, Query, Table};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use proposer::Loopback;
 use store_core::plumbing::Indexes;
-use store_core::{DecodeError, Digest, Meta, Object, Schema, Store, Watch, schema};
+use store_core::{Encoding, DecodeError, Digest, Meta, Object, Schema, Store, Watch, schema};
 
 thread_local! {
     /// Number of objects that this thread has encoded.
@@ -32,6 +32,9 @@ macro_rules! kind {
             }
             fn set_meta(&mut self, _: Meta) {}
             fn indexes(_: &mut Indexes<Self>) {}
+        }
+
+        impl Encoding for $kind {
             fn encode(&self, out: &mut Vec<u8>) {
                 ENCODED.set(ENCODED.get() + 1);
                 out.push(self.number);

@@ -9,8 +9,9 @@ use std::thread;
 use crate::support::PATIENCE;
 use crate::support::manual::Manual;
 use proposer::{AbortReason, Applied, Incarnation, Outcome, Proposal, ProposalId, Replica, Term};
+use store_core::internal::payload;
 use store_core::plumbing::Indexes;
-use store_core::{DecodeError, Event, Index, Meta, Object, Read, Schema, Store, Version, schema};
+use store_core::{Encoding, DecodeError, Event, Index, Meta, Object, Read, Schema, Store, Version, schema};
 
 /// An object that calls its store when it is dropped.
 #[derive(Clone, Debug, Default)]
@@ -59,9 +60,6 @@ impl Drop for UsesStoreOnDrop {
 impl Object for UsesStoreOnDrop {
     type Key = String;
     const TABLE: &'static str = "object";
-    /// A decoded object would have no access to the store. No test here reads the log.
-    const ENCODING_IS_EXACT: bool = true;
-
     fn key(&self) -> &String {
         &self.id
     }
@@ -72,6 +70,12 @@ impl Object for UsesStoreOnDrop {
         self.meta = meta;
     }
     fn indexes(_: &mut Indexes<Self>) {}
+}
+
+impl Encoding for UsesStoreOnDrop {
+    /// A decoded object would have no access to the store. No test here reads the log.
+    const ENCODING_IS_EXACT: bool = true;
+
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.id.as_bytes());
     }
@@ -226,7 +230,7 @@ fn transactions_in_flight_that_the_log_drops() {
                     ..from
                 },
                 epoch: replica.log_position().epoch,
-                payload: Vec::new().into(),
+                payload: payload(Vec::new()),
             };
             assert_eq!(replica.apply(late), Applied::Skipped);
         },
@@ -306,6 +310,6 @@ fn foreign(replica: &dyn Replica, number: u64) -> Proposal {
             version,
         },
         epoch: replica.log_position().epoch,
-        payload: vec![Event::Created(AnyObject::UsesStoreOnDrop(Arc::new(object)))].into(),
+        payload: payload(vec![Event::Created(AnyObject::UsesStoreOnDrop(Arc::new(object)).into())]),
     }
 }

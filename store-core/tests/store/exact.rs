@@ -54,15 +54,6 @@ mod renamed {
 
 schema! { struct Tables { Note, Promise, renamed::Listener } }
 
-schema! {
-    /// Its own encoding loses the value of a promise.
-    struct Forgetful { Promise }
-
-    fn decode_changes(_: &[u8]) -> Result<Vec<Event>, DecodeError> {
-        Ok(vec![Event::Created(Self::Any::Promise(Arc::default()))])
-    }
-}
-
 fn promise(value: Value) -> Promise {
     Promise {
         value: Some(Box::new(value)),
@@ -98,13 +89,10 @@ fn an_exact_object_is_stored_as_it_is_given_and_has_the_size_of_its_encoding() {
 #[test]
 fn a_debug_build_refuses_an_object_that_breaks_the_promise() {
     let store = Store::<Tables>::new(Loopback::new()).unwrap();
-    let forgetful = Store::<Forgetful>::new(Loopback::new()).unwrap();
     let write = |value| store.submit(|tx| tx.create(promise(value)));
-    let lost = forgetful.submit(|tx| tx.create(promise(Value::Wide(1))));
     for (written, cause) in [
         (write(Value::Required { args: Vec::new() }), "missing field"),
         (write(Value::Skipped { cache: 1 }), "it changes"),
-        (lost, "it changes"),
     ] {
         let error = written.wait().unwrap_err().to_string();
         let advice = "promise 0 cannot be stored: remove `#[object(exact)]`";

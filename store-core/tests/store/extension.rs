@@ -4,9 +4,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use proposer::{Loopback, Payload as _};
 use serde::{Deserialize, Serialize};
+use store_core::internal::payload;
 use store_core::{
-    BaseOf, Changes, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema,
+    BaseOf, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema,
 };
+
+use crate::support::manual::{check_formats, formats};
 
 macro_rules! tables {
     ($($(#[$option:meta])* $table:ident),+) => {$(
@@ -55,19 +58,15 @@ fn written<S: Schema>(
     let store = Store::<S>::new(Loopback::new()).unwrap();
     let changes = store.update(|tx| write(tx).map(|()| tx.changes().to_vec()));
     let (mut entry, mut saved) = (Vec::new(), Vec::new());
-    Changes::from(changes.unwrap().value).encode(&mut entry);
+    payload(changes.unwrap().value).encode(&mut entry);
     store.save(&mut saved).unwrap();
     (entry, saved)
 }
 
 /// Returns the tables of the changes in their order, and the number of saved objects.
 fn read<S: Schema>((entry, saved): &(Vec<u8>, Vec<u8>)) -> (Vec<&'static str>, usize) {
-    use store_core::plumbing::AnyObject as _;
-    let changes = Changes::<S>::decode(entry).unwrap();
-    let tables = changes.iter().map(|change| change.object().ordinal());
-    let tables = tables
-        .map(|ordinal| S::def().kinds()[ordinal].table())
-        .collect();
+    let changes = S::def().decode_changes(entry).unwrap();
+    let tables = changes.iter().map(|change| change.object().table()).collect();
     let report = store_core::check_backup::<S>(&saved[..], None).unwrap();
     (tables, report.objects())
 }
@@ -90,14 +89,14 @@ fn an_extension_and_a_list_of_the_same_tables_read_each_other() {
     assert_eq!(read::<Flat>(&mine), expected);
     assert_eq!(read::<Upgraded>(&mine), expected);
     assert_eq!(read::<Rest>(&mine), (vec!["host", "host"], 2));
-    let error = Changes::<Base>::decode(&mine.0).unwrap_err().to_string();
+    let error = Base::def().decode_changes(&mine.0).unwrap_err().to_string();
     assert!(error.contains("objects of table `rack`"), "{error}");
 }
 
 #[test]
 fn members_compare_all_tables_and_accept_those_that_a_base_has_retired() {
-    Changes::<Mine>::check_formats(&Changes::<Flat>::formats()).unwrap();
-    let error = Changes::<Base>::check_formats(&Changes::<Mine>::formats()).unwrap_err();
+    check_formats::<Mine>(&formats::<Flat>()).unwrap();
+    let error = check_formats::<Base>(&formats::<Mine>()).unwrap_err();
     assert_eq!(error.to_string(), "table `rack` is unknown");
 }
 
@@ -119,7 +118,7 @@ fn the_previous_release_reads_what_an_upgraded_extension_has_only_converted() {
     assert!(previous.view().get::<Rack>(&7).is_some());
 }
 
-fn journal<S: Schema>(dir: &std::path::Path) -> proposer_journal::Journal {
+fn journal(dir: &std::path::Path) -> proposer_journal::Journal {
     proposer_journal::Journal::open_or_create(dir, proposer_journal::JournalOptions::default())
         .unwrap()
 }
@@ -159,9 +158,9 @@ fn code_for_the_base_is_a_part_of_the_transaction_even_if_it_panics() {
         tx.create(Rack::from(2))?;
         assert_eq!(
             tx.bytes(),
-            Changes::from(tx.changes().to_vec()).encoded_len()
+            payload(tx.changes().to_vec()).encoded_len()
         );
-        let of_base = tx.changes().iter().map(|it| Base::event(it).is_some());
+        let of_base = tx.changes().iter().map(|it| it.object().to_any::<Base>().is_some());
         Ok::<_, CreateError>(of_base.collect::<Vec<_>>())
     });
     assert_eq!(committed.unwrap().value, [false, true, false]);

@@ -11,7 +11,9 @@ use proposer::{
 };
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
-use store_core::{Changes, Event, Kind, Meta, Object, Read as _, Store, Watch, schema};
+use store_core::DynObject;
+use store_core::internal::payload;
+use store_core::{Event, Kind, Meta, Object, Read as _, Store, Watch, schema};
 
 use crate::support::manual::Manual;
 use crate::support::{Job, Runner, create, job, store};
@@ -267,7 +269,7 @@ fn a_large_restore_logs_tombstones_and_watches_get_the_whole_objects() {
     assert_eq!(applied, Applied::Accepted);
     for mut watch in watches {
         let batch = watch.recv().unwrap();
-        let objects = batch.iter().filter_map(|it| Note::unwrap(it.object()));
+        let objects = batch.iter().filter_map(|it| it.object().of::<Note>());
         let sizes: Vec<_> = objects.map(|note| note.text.len()).collect();
         assert_eq!(sizes, [TEXT_BYTES; 20]);
     }
@@ -293,6 +295,6 @@ fn a_tombstone_that_cannot_be_decoded_is_not_logged_even_for_an_exact_table() {
     schema! { struct Notes { Note } }
 
     let (id, meta, text) = (1, Meta::default(), "x".repeat(100));
-    let deletion = Event::<Notes>::Deleted(Kind::<Notes>::wrap(Arc::new(Note { id, meta, text })));
-    assert!(Changes::from(vec![deletion]).shortened().is_none());
+    let deletion = Event::Deleted(DynObject::new::<Notes, _>(Arc::new(Note { id, meta, text })));
+    assert!(payload(vec![deletion]).shortened().is_none());
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use proposer::{Loopback, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
-use store_core::{
+use store_core::{Encoding, 
     CreateError, DecodeError, Event, Meta, Object, Read as _, RuleError, Schema, Store,
     TransactionError, schema,
 };
@@ -15,13 +15,12 @@ use crate::awkward::{self, Value};
 
 /// Declares a schema with one table.
 macro_rules! program {
-    ($name:ident($any:ident: $kind:ident) $({ $($methods:tt)* })?) => {
+    ($name:ident($any:ident: $kind:ident)) => {
         #[derive(Debug)]
         struct $name;
         schema! { enum $any for $name { $kind } }
         impl Schema for $name {
             type Any = $any;
-            $($($methods)*)?
         }
     };
 }
@@ -33,8 +32,6 @@ struct Unchecked(awkward::Job);
 impl Object for Unchecked {
     type Key = str;
     const TABLE: &'static str = "job";
-    const ENCODING_IS_EXACT: bool = true;
-
     fn key(&self) -> &str {
         self.0.key()
     }
@@ -44,6 +41,11 @@ impl Object for Unchecked {
     fn set_meta(&mut self, meta: Meta) {
         self.0.meta = meta;
     }
+}
+
+impl Encoding for Unchecked {
+    const ENCODING_IS_EXACT: bool = true;
+
     fn check_encoding(&self) -> Result<(), RuleError> {
         match self.0.id.as_str() {
             "" => Err(RuleError::new(std::fmt::Error)),
@@ -97,9 +99,7 @@ impl From<LenientJob> for Repaired {
 
 program!(After(AnyAfter: Repaired));
 
-type Log<S> = Arc<Journal>;
-
-fn open<S: Schema>(dir: &Path) -> Result<(Store<S>, Log<S>), StartError> {
+fn open<S: Schema>(dir: &Path) -> Result<(Store<S>, Arc<Journal>), StartError> {
     let log = Arc::new(Journal::open_or_create(dir, JournalOptions::default())?);
     Ok((Store::new(Arc::clone(&log))?, log))
 }
@@ -278,7 +278,6 @@ fn an_old_object_that_cannot_be_written_again_reaches_neither_log_nor_checkpoint
     store.update(|tx| tx.delete::<Careless>("dig")).unwrap();
 }
 
-/// The first object of a table is always read back, so the second one has the fault.
 #[test]
 fn a_save_finds_an_old_object_that_cannot_be_written_again_until_it_is_repaired() {
     let jobs = [
@@ -299,41 +298,7 @@ fn a_save_finds_an_old_object_that_cannot_be_written_again_until_it_is_repaired(
     }
 }
 
-program!(Lines(AnyLine: Careless) {
-    /// Stores only creations, and only their keys. Only job `a` then has a value.
-    fn encode_changes(changes: &[Event], out: &mut Vec<u8>) {
-        for change in changes {
-            let AnyLine::Careless(job) = change.object();
-            out.extend(job.id.bytes().chain(*b"\n"));
-        }
-    }
-
-    fn decode_changes(bytes: &[u8]) -> Result<Vec<Event>, DecodeError> {
-        let values = |id| vec![Value::Wide(1); usize::from(id == "a")];
-        let jobs = str::from_utf8(bytes)?.lines().map(|id| careless(id, values(id)));
-        Ok(jobs.map(|job| Event::Created(AnyLine::Careless(job.into()))).collect())
-    }
-});
-
 fn careless(id: &str, values: Vec<Value>) -> Careless {
     let (id, meta, list) = (id.to_owned(), Meta::default(), List(values));
     Careless { id, meta, list }
-}
-
-#[test]
-fn the_encoding_of_the_schema_counts() {
-    let store = Store::<Lines>::new(Loopback::new()).unwrap();
-    let write = |id| store.update(|tx| tx.upsert(careless(id, vec![Value::Wide(1)])));
-    assert_eq!(write("dig").unwrap().value.list.0, []);
-    for id in ["dig", "two\nlines"] {
-        let error = write(id).unwrap_err().to_string();
-        assert!(
-            error.ends_with("the schema does not decode the change that it has encoded"),
-            "{error}"
-        );
-    }
-    // Checkpoints have another encoding, which no write has checked.
-    write("a").unwrap();
-    let error = store.save(Vec::new()).unwrap_err().to_string();
-    assert!(error.contains("job dig cannot be saved"), "{error}");
 }

@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
+use crate::support::any;
 use crate::support::*;
 use proposer::{
     Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Loopback, Proposal,
     Proposer, Rejected, Replica, StartError,
 };
+use store_core::DynObject;
 use store_core::{
     Event, Followed, NoBatch, Position, Query, Read as _, ResultChange, Store, Subscription,
     Version, Watch, WatchEnd,
@@ -113,10 +115,7 @@ fn told(batch: &store_core::EventBatch<Runner>) -> (u64, Option<i64>, i64) {
     let [event] = batch.events() else {
         panic!("{batch:?}")
     };
-    let priority = |job: &AnyObject| match job {
-        AnyObject::Job(job) => job.priority,
-        AnyObject::Worker(_) => unreachable!("there are none"),
-    };
+    let priority = |job: &DynObject| job.of::<Job>().unwrap().priority;
     let old = event.old().map(priority);
     (batch.version().get(), old, priority(event.object()))
 }
@@ -278,7 +277,7 @@ fn a_watch_never_guesses_whether_an_unknown_old_object_matched() {
     let (key, of) = (Query::<Job>::key_prefix, |worker| BY_WORKER.eq(worker));
     let (query, jobs) = (Watch::query, Watch::table::<Job>);
     let had_a_worker =
-        |event: &Event| matches!(event.old(), Some(AnyObject::Job(job)) if job.worker.is_some());
+        |event: &Event| matches!(event.old().map(any), Some(AnyObject::Job(job)) if job.worker.is_some());
     let cases = [
         (query(of("other")), None),
         (query(of("old")), None),
@@ -473,7 +472,7 @@ fn a_watch_of_nothing_goes_through_the_whole_past() {
 #[test]
 fn a_predicate_that_panics_ends_its_watch() {
     let (store, _log) = ten();
-    let watch = Watch::everything().filter(|event| match event.object() {
+    let watch = Watch::everything().filter(|event| match &any(event.object()) {
         AnyObject::Job(job) => {
             assert!(job.priority < 4, "a test of what a panic does");
             true

@@ -60,7 +60,7 @@ impl Rules<Tables> for old::Job {
 #[test]
 fn one_declaration_takes_paths_conditions_rules_and_items() {
     type Any = <Tables as Schema>::Any;
-    let tables: Vec<_> = Tables::def().kinds().iter().map(KindDef::table).collect();
+    let tables: Vec<_> = Tables::def().kinds().iter().map(|it| it.table()).collect();
     assert_eq!(tables, ["old_job", "job"]);
     assert_eq!(Tables::RETIRED_TABLES, ["worker"]);
     assert_eq!(Jobs::def().kinds().len(), 1);
@@ -71,7 +71,7 @@ fn one_declaration_takes_paths_conditions_rules_and_items() {
         tx.create(Job::default())
             .map(|_| tx.changes()[0].object().clone())
     });
-    assert!(matches!(created.unwrap().value, Any::Job(_)));
+    assert!(matches!(created.unwrap().value.to_any::<Tables>(), Some(Any::Job(_))));
 }
 
 /// Tables have an implementation of `Kind` for every extension. It must not conflict with these rules, nor stop the inference.

@@ -6,11 +6,12 @@ use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
+use crate::support::manual::{check_formats, formats};
 use crate::support::{Job, Runner, Worker, create, job, worker};
 use proposer::{Loopback, Payload as _, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use store_core::plumbing::Indexes;
-use store_core::{Changes, DecodeError, Index, Meta, Object, Read as _, Schema, Store, schema};
+use store_core::{Encoding, DecodeError, Index, Meta, Object, Read as _, Schema, Store, schema};
 
 /// Declares a schema under a name, with the tables in this order.
 macro_rules! schemas {
@@ -51,7 +52,6 @@ macro_rules! kinds {
             impl Object for $kind {
                 type Key = String;
                 const TABLE: &'static str = $table;
-                const FORMAT: u32 = $format;
                 fn key(&self) -> &String {
                     &self.id
                 }
@@ -64,6 +64,10 @@ macro_rules! kinds {
                 fn indexes(_list: &mut Indexes<Self>) {
                     $(_list.add($index);)*
                 }
+            }
+
+            impl Encoding for $kind {
+                const FORMAT: u32 = $format;
                 fn encode(&self, out: &mut Vec<u8>) {
                     self.meta.encode(out);
                     out.extend(self.id.bytes());
@@ -265,12 +269,12 @@ fn a_schema_with_two_tables_or_indexes_of_one_name_is_refused() {
 #[test]
 fn a_release_knows_which_formats_of_others_it_reads() {
     fn check<By: Schema, Of: Schema>() -> Result<(), String> {
-        let formats = Changes::<Of>::formats();
+        let formats = formats::<Of>();
         for cut in 1..formats.len() {
             // Cut or not, foreign bytes never panic.
-            let _ = Changes::<By>::check_formats(&formats[..cut]);
+            let _ = check_formats::<By>(&formats[..cut]);
         }
-        Changes::<By>::check_formats(&formats).map_err(|error| error.to_string())
+        check_formats::<By>(&formats).map_err(|error| error.to_string())
     }
     assert_eq!(check::<Longer, Shorter>(), Ok(()));
     assert_eq!(

@@ -10,6 +10,7 @@ use std::thread;
 use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{AbortReason, Applied, Incarnation, Proposal, ProposalId, Term};
+use store_core::internal::payload;
 use store_core::{Event, Query, Read, Store, TransactionError, UpdateError, Version, WriteTx};
 
 fn manual() -> (Store<Runner>, Manual) {
@@ -81,7 +82,7 @@ fn an_async_update_stops_after_the_maximum_number_of_attempts() {
                 version,
             },
             epoch: store.view().epoch(),
-            payload: vec![Event::Created(AnyObject::Worker(Arc::new(other)))].into(),
+            payload: payload(vec![Event::Created(AnyObject::Worker(Arc::new(other)).into())]),
         }
     };
     let end = {

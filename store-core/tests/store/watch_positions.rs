@@ -13,8 +13,9 @@ use proposer::{
     Limits, LogHealth, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica, StartError,
     Term,
 };
+use store_core::internal::payload;
 use store_core::{
-    Changes, Event, Followed, NoBatch, Position, Query, Read, ResultChange, Store, StoreOptions,
+    Event, Followed, NoBatch, Position, Query, Read, ResultChange, Store, StoreOptions,
     Subscription, Version, Watch, WatchEnd,
 };
 
@@ -160,10 +161,7 @@ fn updates_resumed_from_the_log_have_old_objects() {
         let mut olds = Vec::new();
         while let Ok(batch) = events.try_recv() {
             olds.extend(batch.iter().map(|event| {
-                event.old().map(|old| match old {
-                    AnyObject::Job(job) => job.priority,
-                    AnyObject::Worker(_) => unreachable!("the test has no workers"),
-                })
+                event.old().map(|old| old.of::<Job>().unwrap().priority)
             }));
         }
         olds
@@ -219,7 +217,7 @@ impl Recoded {
         let mut log = Vec::new();
         while let Ok(batch) = events.try_recv() {
             let mut bytes = Vec::new();
-            Changes::<Runner>::from(batch.events().to_vec()).encode(&mut bytes);
+            payload(batch.events().to_vec()).encode(&mut bytes);
             log.push(Proposal {
                 id: ProposalId {
                     term: Term::new(1),
@@ -561,7 +559,7 @@ fn an_event_returns_its_object() {
     let keys: Vec<_> = batch
         .iter()
         .map(|event| match event {
-            Event::Created(AnyObject::Job(job)) => &job.id[..],
+            Event::Created(job) => &job.of::<Job>().unwrap().id[..],
             other => panic!("{other:?}"),
         })
         .collect();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
 use serde::{Deserialize, Serialize};
+use store_core::DynObject;
 use store_core::{
     Event, Meta, Object, Query, Read as _, Store, Subscription, Watch, WriteError, schema,
 };
@@ -147,7 +148,7 @@ fn watch(random: &mut Random) -> (Watch<Tables>, Test<Event>) {
     fn either<O: store_core::Kind<Tables>>(test: Test<O>) -> Test<Event> {
         Arc::new(move |event| {
             let objects = event.old().into_iter().chain([event.object()]);
-            objects.filter_map(O::unwrap).any(|object| test(object))
+            objects.filter_map(DynObject::of::<O>).any(|object| test(object))
         })
     }
     match random.below(8) {

@@ -7,7 +7,8 @@ use crate::support::*;
 use proposer::Payload as _;
 use proptest::prelude::*;
 use prost::Message;
-use store_core::{Changes, Event, Query, Read, Schema};
+use store_core::internal::payload;
+use store_core::{Event, Query, Read, Schema};
 use store_objects::wire::{
     self, Extension, InternalRaftRequest, Node, Service, StoreAction, StoreActionKind,
     StoreSnapshot, Task, store_action::Target,
@@ -74,17 +75,17 @@ fn a_shortened_deletion_has_only_the_id() {
     let deletions = changes
         .into_iter()
         .filter(|change| matches!(change, Event::Deleted(_)));
-    let deletions = Changes::<Orchestration>::from(deletions.collect::<Vec<_>>());
-    let short = deletions.shortened().unwrap();
+    let deletions: Vec<_> = deletions.collect();
+    let short = payload(deletions.clone()).shortened().unwrap();
     let read = Orchestration::def()
-        .decode_changes(&encoded(&short))
+        .decode_changes(&short.to_vec())
         .unwrap();
     assert_eq!(read.len(), KINDS.len());
     for (read, deletion) in read.iter().zip(&*deletions) {
         assert_matches!(read, Event::Deleted(_));
-        let (read, object) = (read.object(), deletion.object());
+        assert!(read.encoded_len() < 50);
+        let [read, object] = [read, deletion].map(|it| StoreObject::of(it.object()).unwrap());
         assert_eq!((read.table(), read.id()), (object.table(), object.id()));
-        assert!(Orchestration::encoded_change_len(&Event::Deleted(read.clone())) < 50);
     }
 }
 
@@ -124,7 +125,7 @@ fn the_records_of_a_store_are_one_message() {
     let mut records = Vec::new();
     store
         .view()
-        .for_each(|object| Orchestration::def().write_record(&object, &mut records));
+        .for_each(|object| Orchestration::def().write_record(&object.into(), &mut records));
     let message = StoreSnapshot::decode(records.as_slice()).unwrap();
     let view = store.view();
     assert_eq!(
@@ -159,8 +160,8 @@ fn invalid_actions_are_errors() {
         "unrecognized action type; the action has no object"
     );
     assert_matches!(
-        decode(3, target()).unwrap()[..],
-        [Event::Deleted(StoreObject::Node(_))]
+        &decode(3, target()).unwrap()[..],
+        [Event::Deleted(object)] if object.table() == "node"
     );
     assert!(Orchestration::def().decode_changes(&[0xff]).is_err());
 }
@@ -311,7 +312,7 @@ fn a_second_store_can_follow_from_a_snapshot() {
             let mut result = Ok(());
             view.for_each(|object| {
                 if result.is_ok() {
-                    result = repeat(tx, &Event::Created(object));
+                    result = repeat(tx, &Event::Created(object.into()));
                 }
             });
             result
@@ -372,7 +373,7 @@ fn repeat(tx: &mut Tx<'_>, event: &Event) -> Result<(), Box<dyn std::error::Erro
 
 fn without_meta(object: &StoreObject) -> Vec<u8> {
     let mut record = Vec::new();
-    Orchestration::def().write_record(object, &mut record);
+    Orchestration::def().write_record(&object.clone().into(), &mut record);
     let snapshot = StoreSnapshot::decode(record.as_slice()).unwrap();
     let mut json = serde_json::to_value(snapshot).unwrap();
     let list = json.as_object_mut().unwrap().values_mut().next().unwrap();
@@ -409,7 +410,7 @@ proptest! {
         prop_assert_eq!(decoded.len(), changes.len());
         for (decoded, change) in decoded.iter().zip(&changes) {
             prop_assert_eq!(std::mem::discriminant(decoded), std::mem::discriminant(change));
-            let (StoreObject::Node(decoded), StoreObject::Node(node)) = (decoded.object(), change.object()) else {
+            let (Some(decoded), Some(node)) = (decoded.object().of::<Node>(), change.object().of::<Node>()) else {
                 panic!("only nodes were changed");
             };
             prop_assert_eq!(decoded, node);

@@ -327,7 +327,7 @@ fn updates_from_an_old_version_are_errors<O: Sample>() {
 #[test]
 fn tables_are_saved_in_the_order_of_their_names() {
     assert!(KINDS.is_sorted());
-    let tables = Orchestration::def().kinds().iter().map(KindDef::table);
+    let tables = Orchestration::def().kinds().iter().map(|it| it.table());
     assert!(tables.eq(KINDS.iter().copied()));
 }
 

@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use proptest::test_runner::TestRng;
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, Value};
+use store_core::DynObject;
 use store_core::{Event, Schema as _};
 use store_objects::{Orchestration, for_kinds, wire};
 
@@ -80,11 +81,11 @@ fn value(kind: &Kind, random: &mut TestRng) -> Value {
 fn survives<O: Sample + Message + Default>(kind: &str, random: &mut TestRng) {
     const { assert!(O::ENCODING_IS_EXACT) };
     let bytes = message(&descriptor(kind), random).encode_to_vec();
-    let object = O::wrap(<O as Message>::decode(bytes.as_slice()).unwrap().into());
+    let object = DynObject::new::<Orchestration, O>(<O as Message>::decode(bytes.as_slice()).unwrap().into());
     let change = Event::Created(object.clone());
     let (mut logged, mut saved) = (Vec::new(), Vec::new());
     Orchestration::def().encode_changes(std::slice::from_ref(&change), &mut logged);
-    assert_eq!(logged.len(), Orchestration::encoded_change_len(&change));
+    assert_eq!(logged.len(), change.encoded_len());
     Orchestration::def().write_record(&object, &mut saved);
     let from_log = Orchestration::def().decode_changes(&logged).unwrap()[0]
         .object()
@@ -95,7 +96,7 @@ fn survives<O: Sample + Message + Default>(kind: &str, random: &mut TestRng) {
         .unwrap();
     for read in [from_log, from_state] {
         // NaN does not equal itself, but looks the same.
-        let is_equal = O::unwrap(&read) == O::unwrap(&object);
+        let is_equal = read.of::<O>().unwrap() == object.of::<O>().unwrap();
         assert!(
             is_equal || format!("{read:?}") == format!("{object:?}"),
             "{object:?}"

@@ -109,7 +109,7 @@ fn a_watch_by_label_receives_matching_objects() {
     create(&store, [labelled::<Service>("b", &[("tier", "web")])]);
     let batch = watch.recv().unwrap();
     assert_eq!(batch.version(), store.view().version());
-    assert_eq!(batch.events()[0].object().id(), "b");
+    assert_eq!(StoreObject::of(batch.events()[0].object()).unwrap().id(), "b");
     // An update after which the object no longer matches is an event, too.
     change::<Service>(&store, "b", |service| {
         service.annotations_mut().labels.clear();

@@ -3,6 +3,7 @@
 use crate::support::*;
 use proptest::prelude::*;
 use prost::Message as _;
+use store_core::Encoding;
 use store_core::{Event, Object, Schema};
 use store_objects::wire::{
     Certificate, ContainerSpec, Network, NetworkAttachment, Node, Service, ServiceSpec, Shared,
@@ -54,17 +55,14 @@ fn tasks_from_the_log_share_what_is_equal() {
     let tasks = [task("a", "web"), task("b", "web"), task("c", "db")];
     let events = tasks
         .clone()
-        .map(|task| Event::Created(StoreObject::Task(task.into())));
+        .map(|task| Event::Created(StoreObject::Task(task.into()).into()));
     let mut log = Vec::new();
     Orchestration::def().encode_changes(&events, &mut log);
     let read: Vec<_> = Orchestration::def()
         .decode_changes(&log)
         .unwrap()
         .iter()
-        .map(|event| match event.object() {
-            StoreObject::Task(task) => Task::clone(task),
-            other => panic!("{other:?}"),
-        })
+        .map(|event| Task::clone(event.object().of::<Task>().unwrap()))
         .collect();
     assert_eq!(read, tasks);
     assert!(share(&read[0], &read[1]));
@@ -171,7 +169,7 @@ fn golden_tasks_decode_like_with_prost() {
     let path = format!("{}/tests/golden/task.bin", env!("CARGO_MANIFEST_DIR"));
     let bytes = std::fs::read(path).unwrap();
     for _ in 0..2 {
-        let task = <Task as Object>::decode(&bytes).unwrap();
+        let task = <Task as Encoding>::decode(&bytes).unwrap();
         assert_eq!(task, <Task as prost::Message>::decode(&*bytes).unwrap());
     }
 }
@@ -190,7 +188,7 @@ proptest! {
             bytes[at] ^= bits;
             bytes.truncate(at + cut.index(bytes.len() - at) + 1);
         }
-        let ours = <Task as Object>::decode(&bytes).ok();
+        let ours = <Task as Encoding>::decode(&bytes).ok();
         let theirs = <Task as prost::Message>::decode(&*bytes).ok();
         prop_assert_eq!(ours, theirs);
     }

@@ -76,7 +76,7 @@ fn user_defined_kinds_can_be_found_and_watched() {
     let batch = watch.recv().unwrap();
     let seen: Vec<_> = batch
         .iter()
-        .map(|event| event.object().id().to_owned())
+        .map(|event| StoreObject::of(event.object()).unwrap().id().to_owned())
         .collect();
     assert_eq!(
         seen,
@@ -106,7 +106,7 @@ fn user_defined_kinds_can_be_found_and_watched() {
         .update(|tx| tx.delete::<Resource>(Id::new("r1")))
         .unwrap();
     let batch = watch.recv().unwrap();
-    assert_matches!(&batch.events()[0], Event::Deleted(StoreObject::Resource(gone)) if gone.id == "r1");
+    assert_matches!(&batch.events()[0], Event::Deleted(gone) if gone.of::<Resource>().unwrap().id == "r1");
 }
 
 #[test]

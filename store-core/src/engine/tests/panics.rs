@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use proposer::DecodeError;
 
+use crate::object::encoding::Encoding;
 use crate::engine::Table;
 use crate::object::Object;
 use crate::object::index::{Index, Indexes};
@@ -33,6 +34,9 @@ impl Object for Bomb {
     fn indexes(list: &mut Indexes<Self>) {
         list.add(BY_ID);
     }
+}
+
+impl Encoding for Bomb {
     fn encode(&self, _: &mut Vec<u8>) {}
     fn decode(_: &[u8]) -> Result<Self, DecodeError> {
         unreachable!("nothing is encoded here")

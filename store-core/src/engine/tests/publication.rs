@@ -11,6 +11,7 @@ use loom::sync::Mutex;
 use loom::thread;
 use proposer::DecodeError;
 
+use crate::object::encoding::Encoding;
 use crate::engine::Table;
 use crate::object::Object;
 use crate::object::index::Indexes;
@@ -36,6 +37,9 @@ impl Object for Half {
     }
     fn set_meta(&mut self, _: Meta) {}
     fn indexes(_: &mut Indexes<Self>) {}
+}
+
+impl Encoding for Half {
     fn encode(&self, _: &mut Vec<u8>) {}
     fn decode(_: &[u8]) -> Result<Self, DecodeError> {
         unreachable!("nothing is encoded here")

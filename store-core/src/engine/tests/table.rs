@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use proposer::DecodeError;
 use proptest::prelude::*;
 
+use crate::object::encoding::Encoding;
 use crate::engine::Table;
 use crate::object::Object;
 use crate::object::error::CreateError;
@@ -47,6 +48,9 @@ impl Object for Thing {
     fn indexes(list: &mut Indexes<Self>) {
         list.add(BY_NAME).add(BY_GROUP);
     }
+}
+
+impl Encoding for Thing {
     fn encode(&self, _: &mut Vec<u8>) {}
     fn decode(_: &[u8]) -> Result<Self, DecodeError> {
         unreachable!("nothing is encoded here")

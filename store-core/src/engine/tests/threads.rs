@@ -6,6 +6,7 @@ use std::thread;
 
 use proposer::DecodeError;
 
+use crate::object::encoding::Encoding;
 use crate::engine::Table;
 use crate::object::Object;
 use crate::object::index::{Index, Indexes};
@@ -36,6 +37,9 @@ impl Object for Account {
     fn indexes(list: &mut Indexes<Self>) {
         list.add(BY_BALANCE);
     }
+}
+
+impl Encoding for Account {
     fn encode(&self, _: &mut Vec<u8>) {}
     fn decode(_: &[u8]) -> Result<Self, DecodeError> {
         unreachable!("nothing is encoded here")

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use proposer::Follower;
 use proposer::testing::{Random, for_each_seed};
+use store_core::internal::payload;
 use store_core::{
-    BaseOf, Changes, DeleteError, Deleted, Event, Kind, Query, Read as _, Schema, Snapshot, Store,
+    BaseOf, DeleteError, Deleted, Event, Kind, Query, Read as _, Schema, Snapshot, Store,
     Subscription, TransactionError, Watch, WriteError, WriteTx,
 };
 
@@ -259,7 +260,7 @@ impl Player {
     }
 
     fn note_size(&mut self, id: Id, object: Any) {
-        let bytes = encoded_len(&[Event::Deleted(object)]);
+        let bytes = encoded_len(&[Event::Deleted(object.into())]);
         self.model.sizes.insert(id, bytes);
     }
 
@@ -466,7 +467,7 @@ fn replicate(watch: &mut Subscription<Monitored>, follower: &Follower) -> Vec<Ev
         let change = proposer::Change {
             version: batch.version(),
             epoch: batch.position().epoch,
-            payload: Changes::from(batch.events().to_vec()),
+            payload: payload(batch.events().to_vec()),
         };
         follower.apply(&change.encoded()).unwrap();
         events.extend_from_slice(batch.events());

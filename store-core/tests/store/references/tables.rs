@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use proposer::{Loopback, Payload as _};
 use serde::{Deserialize, Serialize};
+use store_core::internal::payload;
 use store_core::plumbing::{Indexes, References};
-use store_core::{
-    Change, Changes, Checked, DecodeError, Event, Index, Kind, Meta, Object, Read as _,
+use store_core::{Encoding, 
+    Change, Checked, DecodeError, Event, Index, Kind, Meta, Object, Read as _,
     ReferenceError, RuleError, Rules, StateView, Store, StoreOptions, TransactionError, Version,
     WriteError, WriteTx, schema,
 };
@@ -106,6 +107,9 @@ impl Object for Alarm {
         list.add_cascading::<Host>(Self::BY_HOST)
             .add::<Machine>(Self::BY_MACHINE);
     }
+}
+
+impl Encoding for Alarm {
     fn encode(&self, out: &mut Vec<u8>) {
         self.meta.encode(out);
         let machine = self.machine.map_or(String::new(), |id| id.to_string());
@@ -337,7 +341,7 @@ pub(super) fn fields(error: &ReferenceError) -> String {
 }
 
 pub(super) fn encoded_len(changes: &[Event]) -> usize {
-    Changes::from(changes.to_vec()).encoded_len()
+    payload(changes.to_vec()).encoded_len()
 }
 
 pub(super) fn describe(changes: &[Event]) -> String {

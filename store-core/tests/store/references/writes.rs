@@ -4,7 +4,7 @@ use std::assert_matches;
 
 use proposer::{Loopback, StartError};
 use store_core::plumbing::References;
-use store_core::{
+use store_core::{Encoding, 
     DecodeError, Index, Meta, Object, Read as _, ReferenceError, Store, WriteError, schema,
 };
 
@@ -212,6 +212,9 @@ fn a_store_does_not_open_if_a_reference_lacks_its_target_or_its_index() {
                 keys.push(&it.0);
             }));
         }
+    }
+
+    impl Encoding for Unlisted {
         fn encode(&self, _: &mut Vec<u8>) {}
         fn decode(_: &[u8]) -> Result<Self, DecodeError> {
             Ok(Self(String::new()))

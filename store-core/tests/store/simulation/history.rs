@@ -3,6 +3,7 @@
 use proposer::{Epoch, Version};
 use store_core::{Event, Snapshot};
 
+use crate::support::{Worker, any, changes_in};
 use crate::simulation::log::Log;
 use crate::simulation::report::Report;
 use crate::simulation::state::{Scope, State};
@@ -75,10 +76,10 @@ impl History {
                 .expect("it starts with the empty store");
             let mut state = newest.state.clone();
             let restores = newest.epoch.is_some_and(|epoch| epoch != proposal.epoch);
-            let mut events = proposal.payload.to_vec();
+            let mut events = changes_in(&*proposal.payload);
             for event in &mut events {
                 if let Event::Updated { old, new } = event {
-                    *old = state.get(new).cloned();
+                    *old = state.get(&any(new)).cloned().map(Into::into);
                 }
                 let unknown = matches!(event, Event::Updated { old: None, .. });
                 let followed = state.follow(event, Scope::Everything);
@@ -87,7 +88,7 @@ impl History {
                         .note(format!("{}: {event:?}: {followed:?}", proposal.id));
                 }
             }
-            let operations = proposal.payload.iter().filter_map(operation);
+            let operations = events.iter().filter_map(operation);
             let operations = operations.filter(|_| !restores).collect();
             self.versions.push(Past {
                 digest: state.digest(),
@@ -129,14 +130,9 @@ impl History {
 }
 
 fn operation(event: &Event) -> Option<String> {
-    match event {
-        Event::Created(AnyObject::Worker(worker))
-        | Event::Updated {
-            new: AnyObject::Worker(worker),
-            ..
-        } if worker.id.starts_with(CLIENT) => Some(worker.host.clone()),
-        _ => None,
-    }
+    let worker = event.object().of::<Worker>()?;
+    let is_written = !matches!(event, Event::Deleted(_));
+    (is_written && worker.id.starts_with(CLIENT)).then(|| worker.host.clone())
 }
 
 fn index_of(version: Version) -> usize {

@@ -14,12 +14,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use proposer::testing::Random;
 use proposer::{Applied, LogPosition, Payload as _, Proposal, ProposalId, Replica, Term, Version};
-use store_core::Changes;
 
 use crate::simulation::report::Report;
 use crate::support::Runner;
 
-pub(crate) type Payload = Changes<Runner>;
 type Driven = Arc<dyn Replica>;
 
 pub(crate) struct Log {

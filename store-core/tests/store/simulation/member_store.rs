@@ -8,7 +8,6 @@ use proposer::Version;
 use store_core::{Event, Store};
 
 use crate::simulation::report::Report;
-use crate::simulation::state::written_in;
 use crate::support::Runner;
 
 pub(crate) type SimStore = Store<Runner>;
@@ -48,7 +47,7 @@ impl MemberStore {
         move |event| {
             let written = match event {
                 Event::Deleted(_) => Version::ZERO,
-                Event::Created(object) | Event::Updated { new: object, .. } => written_in(object),
+                Event::Created(object) | Event::Updated { new: object, .. } => object.meta().version,
             };
             if member.version().is_some_and(|version| version < written) {
                 report.note(format!(

@@ -1,5 +1,6 @@
 //! What a quota must refuse, computed from all objects instead of from changes.
 
+use store_core::DynObject;
 use store_core::{AbortReason, Event, Kind, Meta, Query, Read, Schema as _};
 
 use crate::support::{Job, Runner, Worker};
@@ -42,7 +43,7 @@ fn bytes<O: Kind<Runner> + Clone>(state: &impl Read<Schema = Runner>, meta: Opti
     for object in state.find(Query::<O>::all()) {
         let mut object = O::clone(object);
         object.set_meta(meta.unwrap_or(object.meta()));
-        Runner::def().encode_changes(&[Event::Created(O::wrap(object.into()))], &mut encoded);
+        Runner::def().encode_changes(&[Event::Created(DynObject::new::<Runner, O>(object.into()))], &mut encoded);
     }
     encoded.len() as u64
 }

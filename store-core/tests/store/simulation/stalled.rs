@@ -99,5 +99,5 @@ fn add_largest(all: &mut BTreeMap<Version, usize>, buffer: &BTreeMap<Version, us
 fn bytes(events: &[Event]) -> usize {
     let objects = events.iter().flat_map(|it| [Some(it.object()), it.old()]);
     let creations = objects.flatten().cloned().map(Event::Created);
-    creations.map(|it| Runner::encoded_change_len(&it)).sum()
+    creations.map(|it| it.encoded_len()).sum()
 }

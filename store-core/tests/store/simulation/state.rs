@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use proposer::Version;
-use store_core::plumbing::AnyObject as _;
-use store_core::{Event, Query, Read};
+use store_core::{DynObject, Event, Query, Read};
 
-use crate::support::{AnyObject, Job, Runner, Worker};
+use crate::support::{AnyObject, Job, Runner, Worker, any};
 
 /// Every object, by table and key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -48,7 +46,8 @@ impl Scope {
 
     /// Whether the object of an event is in the scope, before or after the change.
     pub(crate) fn sees(self, event: &Event) -> bool {
-        self.holds(event.object()) || event.old().is_some_and(|old| self.holds(old))
+        let mut objects = event.old().into_iter().chain([event.object()]);
+        objects.any(|object| self.holds(&any(object)))
     }
 }
 
@@ -94,10 +93,13 @@ impl State {
     /// # Errors
     /// If the event does not match the state.
     pub(crate) fn follow(&mut self, event: &Event, scope: Scope) -> Result<(), String> {
-        let object = event.object();
+        let object = &any(event.object());
         let key = key_of(object);
         let known = self.0.get(&key).map(|item| &item.text);
-        let within = |object: &AnyObject| scope.holds(object).then(|| Item::from(object).text);
+        let within = |object: &DynObject| {
+let object = any(object);
+scope.holds(&object).then(|| Item::from(&object).text)
+};
         let before = match event {
             Event::Created(_) => Some(None),
             Event::Updated { old, .. } => old.as_ref().map(within),
@@ -117,20 +119,11 @@ impl State {
     }
 }
 
-/// Returns the version of the transaction that wrote an object.
-pub(crate) fn written_in(object: &AnyObject) -> Version {
-    match object {
-        AnyObject::Job(job) => job.meta.version,
-        AnyObject::Worker(worker) => worker.meta.version,
-    }
-}
-
 fn key_of(object: &AnyObject) -> (usize, String) {
-    let key = match object {
-        AnyObject::Job(job) => job.id.clone(),
-        AnyObject::Worker(worker) => worker.id.clone(),
-    };
-    (object.ordinal(), key)
+    match object {
+        AnyObject::Job(job) => (0, job.id.clone()),
+        AnyObject::Worker(worker) => (1, worker.id.clone()),
+    }
 }
 
 impl From<&AnyObject> for Item {

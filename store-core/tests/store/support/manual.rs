@@ -4,9 +4,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use proposer::{
-    AbortReason, Accepted, Applied, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, DecodeError, HistoryError, Key, Limits, LogHealth,
     Outcome, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
 };
+use store_core::{Schema, Store};
 
 /// Accepts proposals, and keeps them until the test commits or drops them.
 #[derive(Clone)]
@@ -169,4 +170,18 @@ impl Proposer for Manual {
     fn stop(&self) {
         *self.inner.replica.lock().unwrap() = None;
     }
+}
+
+/// Returns the formats that a member with this schema announces.
+pub fn formats<S: Schema>() -> Vec<u8> {
+    let log = Manual::new();
+    let _store = Store::<S>::new(log.clone()).unwrap();
+    log.replica().formats()
+}
+
+/// Checks that a member with this schema reads these formats.
+pub fn check_formats<S: Schema>(formats: &[u8]) -> Result<(), DecodeError> {
+    let log = Manual::new();
+    let _store = Store::<S>::new(log.clone()).unwrap();
+    log.replica().check_formats(formats)
 }

@@ -15,9 +15,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
-use proposer::Loopback;
+use proposer::{Loopback, Payload};
 use store_core::plumbing::Indexes;
-use store_core::{
+use store_core::{DynObject, Encoding, Event, 
     Checked, CreateError, DecodeError, Index, Meta, Object, RuleError, Rules, Schema, StateView,
     Store, StoreOptions, Version, schema,
 };
@@ -68,6 +68,16 @@ impl Schema for Runner {
     type Any = AnyObject;
 }
 
+/// Returns the object of an event in a form on which a test can match.
+pub fn any(object: &DynObject) -> AnyObject {
+    object.to_any::<Runner>().expect("it is of this schema")
+}
+
+/// Returns the changes that a log has.
+pub fn changes_in(payload: &dyn Payload) -> Vec<Event> {
+    Runner::def().decode_changes(&payload.to_vec()).unwrap()
+}
+
 /// The error of a rule.
 #[derive(Debug, thiserror::Error)]
 #[error("job {0} names worker {1}, which does not exist")]
@@ -112,6 +122,19 @@ impl Object for Job {
             .add(BY_TAG)
             .add(BY_PRIORITY);
     }
+    fn tombstone(&self) -> Option<Self> {
+        Some(Self {
+            id: self.id.clone(),
+            meta: Meta::default(),
+            name: String::new(),
+            worker: None,
+            tags: Vec::new(),
+            priority: 0,
+        })
+    }
+}
+
+impl Encoding for Job {
     fn encode(&self, out: &mut Vec<u8>) {
         let tags = self.tags.iter();
         let tags = tags.map(|tag| if tag.is_empty() { EMPTY_TAG } else { tag });
@@ -144,16 +167,6 @@ impl Object for Job {
             priority: priority.parse()?,
         })
     }
-    fn tombstone(&self) -> Option<Self> {
-        Some(Self {
-            id: self.id.clone(),
-            meta: Meta::default(),
-            name: String::new(),
-            worker: None,
-            tags: Vec::new(),
-            priority: 0,
-        })
-    }
 }
 
 impl Object for Worker {
@@ -172,6 +185,9 @@ impl Object for Worker {
     fn indexes(list: &mut Indexes<Self>) {
         list.add(BY_HOST);
     }
+}
+
+impl Encoding for Worker {
     fn encode(&self, out: &mut Vec<u8>) {
         write_fields(&[&self.id, &meta_text(&self.meta), &self.host], out);
     }

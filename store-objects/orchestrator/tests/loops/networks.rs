@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use store_core::{Event, Object as _, Read as _, Watch};
+use store_core::{Encoding as _, Event, Read as _, Watch};
 use store_objects::Id;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;

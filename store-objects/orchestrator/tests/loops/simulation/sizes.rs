@@ -3,7 +3,7 @@
 //! The cluster must still come to the state that its users asked for, so skipping a change does not satisfy the rule.
 
 use proposer::testing::{Random, for_each_seed};
-use store_core::{Query, Read as _, Schema as _, Subscription, Watch};
+use store_core::{Event, Query, Read as _, Subscription, Watch};
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, Orchestration};
 

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::thread;
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Applied, Loopback, Payload as _, Proposal};
+use proposer::{Applied, Loopback, Proposal};
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::{
-    Changes, Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Table, WriteError,
-    WriteTx, schema,
+    Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Table, WriteError, WriteTx,
+    schema,
 };
 
 use crate::awkward::{Job, Value};
@@ -239,11 +239,11 @@ fn the_prepared_bytes_are_the_encoding_of_the_changes() {
                 let mut proposal = logs[0].proposals().remove(0);
                 let (mut prepared, mut encoded) = (Vec::new(), Vec::new());
                 assert_eq!(calls(|| proposal.payload.encode(&mut prepared)), 0);
-                // The first encoding has taken the prepared bytes, so a log that keeps the payload does not keep them.
-                assert!(calls(|| proposal.payload.encode(&mut encoded)) > 0);
+                // The payload owns its bytes, so a second encoding costs nothing either.
+                assert_eq!(calls(|| proposal.payload.encode(&mut encoded)), 0);
                 assert!(prepared == encoded && proposal.payload.encoded_len() == encoded.len());
                 logs[0].commit(1);
-                proposal.payload = Changes::decode(&prepared).unwrap();
+                proposal.payload = logs[1].replica().decode(&prepared).unwrap();
                 assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
 
                 let (counted, mut saved) = (Manual::new(), Vec::new());
@@ -290,7 +290,7 @@ fn only_the_program_and_a_digest_decode_a_stowed_value() {
             let (mut proposal, mut bytes) = (logs[0].proposals().remove(0), Vec::new());
             logs[0].commit(1);
             proposal.payload.encode(&mut bytes);
-            proposal.payload = Changes::decode(&bytes).unwrap();
+            proposal.payload = logs[1].replica().decode(&bytes).unwrap();
             assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
         }
         follower.pack_history(follower.view().version());
@@ -318,7 +318,7 @@ fn a_save_decodes_only_objects_that_were_never_checked() {
         let (mut proposal, mut bytes) = (logs[0].proposals().remove(0), Vec::new());
         logs[0].commit(1);
         proposal.payload.encode(&mut bytes);
-        proposal.payload = Changes::decode(&bytes).unwrap();
+        proposal.payload = logs[1].replica().decode(&bytes).unwrap();
         assert_eq!(logs[1].replica().apply(proposal), Applied::Accepted);
     }
     let decoded = |store: &Store<Tables>, out: &mut Vec<u8>| {

@@ -226,7 +226,7 @@ fn transactions_in_flight_that_the_log_drops() {
                     ..from
                 },
                 epoch: replica.log_position().epoch,
-                payload: Vec::new().into(),
+                payload: store_core::internal::payload(Vec::new()),
             };
             assert_eq!(replica.apply(late), Applied::Skipped);
         },
@@ -306,6 +306,8 @@ fn foreign(replica: &dyn Replica, number: u64) -> Proposal {
             version,
         },
         epoch: replica.log_position().epoch,
-        payload: vec![Event::Created(AnyObject::UsesStoreOnDrop(Arc::new(object)))].into(),
+        payload: store_core::internal::payload(vec![Event::Created(AnyObject::UsesStoreOnDrop(
+            Arc::new(object),
+        ))]),
     }
 }

@@ -2,11 +2,11 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use proposer::{Loopback, Payload as _};
+use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::{
-    BaseOf, Changes, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema,
-};
+use store_core::{BaseOf, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema};
+
+use crate::support::manual::empty_replica;
 
 macro_rules! tables {
     ($($(#[$option:meta])* $table:ident),+) => {$(
@@ -55,7 +55,7 @@ fn written<S: Schema>(
     let store = Store::<S>::new(Loopback::new()).unwrap();
     let changes = store.update(|tx| write(tx).map(|()| tx.changes().to_vec()));
     let (mut entry, mut saved) = (Vec::new(), Vec::new());
-    Changes::from(changes.unwrap().value).encode(&mut entry);
+    S::def().encode_changes(&changes.unwrap().value, &mut entry);
     store.save(&mut saved).unwrap();
     (entry, saved)
 }
@@ -63,7 +63,7 @@ fn written<S: Schema>(
 /// Returns the tables of the changes in their order, and the number of saved objects.
 fn read<S: Schema>((entry, saved): &(Vec<u8>, Vec<u8>)) -> (Vec<&'static str>, usize) {
     use store_core::plumbing::AnyObject as _;
-    let changes = Changes::<S>::decode(entry).unwrap();
+    let changes = S::def().decode_changes(entry).unwrap();
     let tables = changes.iter().map(|change| change.object().ordinal());
     let tables = tables
         .map(|ordinal| S::def().kinds()[ordinal].table())
@@ -90,14 +90,18 @@ fn an_extension_and_a_list_of_the_same_tables_read_each_other() {
     assert_eq!(read::<Flat>(&mine), expected);
     assert_eq!(read::<Upgraded>(&mine), expected);
     assert_eq!(read::<Rest>(&mine), (vec!["host", "host"], 2));
-    let error = Changes::<Base>::decode(&mine.0).unwrap_err().to_string();
+    let error = Base::def().decode_changes(&mine.0).unwrap_err().to_string();
     assert!(error.contains("objects of table `rack`"), "{error}");
 }
 
 #[test]
 fn members_compare_all_tables_and_accept_those_that_a_base_has_retired() {
-    Changes::<Mine>::check_formats(&Changes::<Flat>::formats()).unwrap();
-    let error = Changes::<Base>::check_formats(&Changes::<Mine>::formats()).unwrap_err();
+    empty_replica::<Mine>()
+        .check_formats(&empty_replica::<Flat>().formats())
+        .unwrap();
+    let error = empty_replica::<Base>()
+        .check_formats(&empty_replica::<Mine>().formats())
+        .unwrap_err();
     assert_eq!(error.to_string(), "table `rack` is unknown");
 }
 
@@ -119,7 +123,7 @@ fn the_previous_release_reads_what_an_upgraded_extension_has_only_converted() {
     assert!(previous.view().get::<Rack>(&7).is_some());
 }
 
-fn journal<S: Schema>(dir: &std::path::Path) -> proposer_journal::Journal {
+fn journal(dir: &std::path::Path) -> proposer_journal::Journal {
     proposer_journal::Journal::open_or_create(dir, proposer_journal::JournalOptions::default())
         .unwrap()
 }
@@ -159,7 +163,7 @@ fn code_for_the_base_is_a_part_of_the_transaction_even_if_it_panics() {
         tx.create(Rack::from(2))?;
         assert_eq!(
             tx.bytes(),
-            Changes::from(tx.changes().to_vec()).encoded_len()
+            store_core::internal::payload(tx.changes().to_vec()).encoded_len()
         );
         let of_base = tx.changes().iter().map(|it| Base::event(it).is_some());
         Ok::<_, CreateError>(of_base.collect::<Vec<_>>())

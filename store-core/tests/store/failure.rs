@@ -5,15 +5,15 @@ use std::time::{Duration, Instant};
 
 use crate::support::manual::Manual;
 use crate::support::{Job, Runner, create, job, options};
-use proposer::{AbortReason, Payload as _};
+use proposer::AbortReason;
 use store_core::plumbing::{Closed, WaitTimeoutError};
-use store_core::{Changes, NoBatch, Read as _, Store, TransactionError, Version, Watch, WatchEnd};
+use store_core::{NoBatch, Read as _, Store, TransactionError, Version, Watch, WatchEnd};
 
 /// Writers heard that the replica was not the leader, watchers and those who waited for a version heard nothing.
 #[test]
 fn everybody_hears_why_the_log_has_failed() {
-    let log = Manual::<Changes<Runner>>::new();
-    let store = Store::with_options(log.clone(), options()).unwrap();
+    let log = Manual::new();
+    let store = Store::<Runner>::with_options(log.clone(), options()).unwrap();
     let mut events = store.watch(Watch::everything());
     let waiting = store.wait_for(Version::new(7));
     let in_flight = store.submit(|tx| tx.create(job("a")));
@@ -75,8 +75,8 @@ fn a_store_that_is_closed_has_not_failed() {
 /// A log on a full disk refuses what grows the state; an update may still add a little.
 #[test]
 fn a_creation_grows_the_state_and_a_deletion_does_not() {
-    let log = Manual::<Changes<Runner>>::new();
-    let store = Store::with_options(log.clone(), options()).unwrap();
+    let log = Manual::new();
+    let store = Store::<Runner>::with_options(log.clone(), options()).unwrap();
     let id = "a".to_owned();
     let grows = || {
         let grows = log.proposals()[0].payload.grows();

@@ -8,7 +8,7 @@ use std::task::{Context, Wake};
 use proposer::testing::{Random, for_each_seed};
 use proposer::{Change, FollowError, Follower, Loopback, Proposer as _, Received, RestoreError};
 use proposer_journal::{Journal, JournalOptions};
-use store_core::{Changes, HistoryError, Read as _, Store, Version, Watch};
+use store_core::{HistoryError, Read as _, Store, Version, Watch};
 
 use crate::support::*;
 
@@ -33,7 +33,7 @@ fn commit(store: &LocalStore, id: &str) -> Encoded {
     let change = Change {
         version: batch.version(),
         epoch: batch.position().epoch,
-        payload: Changes::from(batch.events().to_vec()),
+        payload: store_core::internal::payload(batch.events().to_vec()),
     };
     change.encoded()
 }

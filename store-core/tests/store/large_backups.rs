@@ -6,12 +6,11 @@ use std::sync::Arc;
 
 use proposer::{
     AbortReason, Accepted, Applied, Caller, Change, Cluster, Follower, HistoryError, Key, Limits,
-    LogHealth, Loopback, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica,
-    StartError, Version,
+    LogHealth, Loopback, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Version,
 };
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
-use store_core::{Changes, Event, Kind, Meta, Object, Read as _, Store, Watch, schema};
+use store_core::{Event, Kind, Meta, Object, Read as _, Store, Watch, schema};
 
 use crate::support::manual::Manual;
 use crate::support::{Job, Runner, create, job, store};
@@ -294,5 +293,9 @@ fn a_tombstone_that_cannot_be_decoded_is_not_logged_even_for_an_exact_table() {
 
     let (id, meta, text) = (1, Meta::default(), "x".repeat(100));
     let deletion = Event::<Notes>::Deleted(Kind::<Notes>::wrap(Arc::new(Note { id, meta, text })));
-    assert!(Changes::from(vec![deletion]).shortened().is_none());
+    assert!(
+        store_core::internal::payload(vec![deletion])
+            .shortened()
+            .is_none()
+    );
 }

@@ -13,9 +13,7 @@ use proposer::{
     AbortReason, Applied, DropOutcome, Faulty, Incarnation, Loopback, Peer, Plan, Proposal,
     ProposalId, Term,
 };
-use store_core::{
-    Changes, CreateError, Event, Pending, Query, Read, Store, TransactionError, Version,
-};
+use store_core::{CreateError, Event, Pending, Query, Read, Store, TransactionError, Version};
 
 fn manual() -> (Store<Runner>, Manual) {
     let log = Manual::new();
@@ -203,7 +201,7 @@ fn a_transaction_of_another_leader_aborts_those_in_flight() {
     let foreign = Proposal {
         id,
         epoch: log.proposals()[0].epoch,
-        payload: vec![created("theirs")].into(),
+        payload: store_core::internal::payload(vec![created("theirs")]),
     };
     assert_eq!(log.replica().apply(foreign.clone()), Applied::Accepted);
     assert_eq!(ids(store.view().find(Query::all())), ["theirs"]);
@@ -234,7 +232,7 @@ fn a_transaction_of_an_earlier_leader_is_skipped() {
             version: Version::new(version),
         },
         epoch: store.view().epoch(),
-        payload: Changes::from(vec![created(name)]),
+        payload: store_core::internal::payload(vec![created(name)]),
     };
     assert_eq!(log.replica().apply(entry(5, 1, "a")), Applied::Accepted);
     assert_eq!(log.replica().apply(entry(4, 2, "b")), Applied::Skipped);
@@ -291,7 +289,7 @@ fn a_transaction_that_a_table_rejects_means_divergence_and_changes_nothing() {
             version: Version::new(1),
         },
         epoch: store.view().epoch(),
-        payload: vec![created("a"), created("a")].into(),
+        payload: store_core::internal::payload(vec![created("a"), created("a")]),
     };
     let Applied::Diverged(what) = log.replica().apply(entry) else {
         panic!("it must be rejected")
@@ -352,7 +350,7 @@ fn a_leader_and_a_follower_have_equal_digests() {
             incarnation: Incarnation::ZERO,
             version: Version::new(version),
         };
-        let payload = batch.iter().cloned().collect::<Vec<_>>().into();
+        let payload = store_core::internal::payload(batch.iter().cloned().collect());
         assert_eq!(
             log.replica().apply(Proposal {
                 id,

@@ -6,11 +6,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Loopback, Payload as _};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
-use store_core::{Changes, Event, Kind, Meta, Object, Schema, Store, StoreOptions, Stowed, schema};
+use store_core::{Event, Kind, Meta, Object, Schema, Store, StoreOptions, Stowed, schema};
 
 use crate::awkward::{Tagged, Value};
 
@@ -115,7 +115,8 @@ fn observe<S: Schema, O: Pod + Kind<S>>(spec: &Spec) -> Result<Seen, String> {
     let (stored, digest) = (created.spec(), store.view().digest().to_string());
     let again = |pod: &mut O| pod.set(&pod.spec()).unwrap();
     let rewritten = store.update(|tx| tx.modify_if_changed::<O>(&0, again));
-    let deletion = Changes::<S>::from(vec![Event::Deleted(O::wrap(Arc::clone(&created)))]);
+    let deletion =
+        store_core::internal::payload(vec![Event::Deleted(O::wrap(Arc::clone(&created)))]);
     let json = serde_json::to_string(&*created).unwrap();
     let sent = PlainPod {
         spec: stored.clone(),

@@ -13,7 +13,7 @@ use proposer::{
     Proposal, Proposer, Rejected, Replica, StartError,
 };
 use store_core::{
-    AbortReason, BatchReport, Changes, CreateError, EventBatch, NoBatch, Query, Read, Store,
+    AbortReason, BatchReport, CreateError, EventBatch, NoBatch, Query, Read, Store,
     TransactionError, Version, Watch,
 };
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::{iter, thread};
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Applied, Payload as _, Proposal, Proposer as _, Replica, Version};
+use proposer::{Applied, Proposal, Proposer as _, Replica, Version};
 use proposer_journal::{Journal, JournalOptions};
-use store_core::{Changes, Event, Position, Query, Read as _, Store, Watch, WriteError, WriteTx};
+use store_core::{Event, Position, Query, Read as _, Store, Watch, WriteError, WriteTx};
 
 use crate::support::manual::Manual;
 use crate::support::*;
@@ -176,7 +176,9 @@ fn a_replay_leaves_the_first_bad_transaction_to_the_log() {
         let (mut proposals, bad) = (log.proposals(), random.below(80));
         log.commit(bad);
         // Creating a job twice fails after a part of the transaction.
-        let mut changes = proposals[bad].payload.to_vec();
+        let mut changes = <Runner as store_core::Schema>::def()
+            .decode_changes(&proposals[bad].payload.to_vec())
+            .unwrap();
         if let Some(job) = writer.view().find(Query::<Job>::all()).last()
             && changes
                 .iter()
@@ -188,7 +190,7 @@ fn a_replay_leaves_the_first_bad_transaction_to_the_log() {
             Event::Created(AnyObject::Job(Arc::new(job("twice"))));
             2
         ]);
-        proposals[bad].payload = changes.into();
+        proposals[bad].payload = store_core::internal::payload(changes);
         let mut encoded = encoded(&proposals);
         if random.one_in(4) {
             encoded[bad].payload.pop();
@@ -201,7 +203,7 @@ fn a_replay_leaves_the_first_bad_transaction_to_the_log() {
         if is_opening {
             of_reader.on_start(work.clone());
         }
-        let reader = Store::with_options(of_reader.clone(), options()).unwrap();
+        let reader = Store::<Runner>::with_options(of_reader.clone(), options()).unwrap();
         if !is_opening {
             work(&*of_reader.replica());
         }
@@ -241,7 +243,7 @@ fn a_log_saves_whole_states_while_it_replays() {
             }
         });
     });
-    let reader = Store::with_options(of_reader, options()).unwrap();
+    let reader = Store::<Runner>::with_options(of_reader, options()).unwrap();
     assert_eq!(reader.view().digest(), writer.view().digest());
 }
 
@@ -249,7 +251,7 @@ fn a_log_saves_whole_states_while_it_replays() {
 #[test]
 fn the_size_of_a_state_does_not_depend_on_when_counting_begins() {
     let random = &mut Random::new(0);
-    let logs = [(); 2].map(|()| Manual::<Changes<Runner>>::new());
+    let logs = [(); 2].map(|()| Manual::new());
     let [writer, _reader] = logs
         .clone()
         .map(|log| Store::with_options(log, options()).unwrap());

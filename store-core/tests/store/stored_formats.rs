@@ -7,10 +7,10 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::{Job, Runner, Worker, create, job, worker};
-use proposer::{Loopback, Payload as _, StartError};
+use proposer::{Loopback, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use store_core::plumbing::Indexes;
-use store_core::{Changes, DecodeError, Index, Meta, Object, Read as _, Schema, Store, schema};
+use store_core::{DecodeError, Index, Meta, Object, Read as _, Schema, Store, schema};
 
 /// Declares a schema under a name, with the tables in this order.
 macro_rules! schemas {
@@ -264,13 +264,17 @@ fn a_schema_with_two_tables_or_indexes_of_one_name_is_refused() {
 
 #[test]
 fn a_release_knows_which_formats_of_others_it_reads() {
+    use crate::support::manual::empty_replica;
+
     fn check<By: Schema, Of: Schema>() -> Result<(), String> {
-        let formats = Changes::<Of>::formats();
+        let (formats, reader) = (empty_replica::<Of>().formats(), empty_replica::<By>());
         for cut in 1..formats.len() {
             // Cut or not, foreign bytes never panic.
-            let _ = Changes::<By>::check_formats(&formats[..cut]);
+            let _ = reader.check_formats(&formats[..cut]);
         }
-        Changes::<By>::check_formats(&formats).map_err(|error| error.to_string())
+        reader
+            .check_formats(&formats)
+            .map_err(|error| error.to_string())
     }
     assert_eq!(check::<Longer, Shorter>(), Ok(()));
     assert_eq!(

@@ -81,7 +81,9 @@ fn an_async_update_stops_after_the_maximum_number_of_attempts() {
                 version,
             },
             epoch: store.view().epoch(),
-            payload: vec![Event::Created(AnyObject::Worker(Arc::new(other)))].into(),
+            payload: store_core::internal::payload(vec![Event::Created(AnyObject::Worker(
+                Arc::new(other),
+            ))]),
         }
     };
     let end = {

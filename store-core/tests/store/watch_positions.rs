@@ -10,11 +10,10 @@ use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{
     AbortReason, Accepted, Applied, Caller, Change, Cluster, Epoch, HistoryError, Incarnation, Key,
-    Limits, LogHealth, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica, StartError,
-    Term,
+    Limits, LogHealth, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Term,
 };
 use store_core::{
-    Changes, Event, Followed, NoBatch, Position, Query, Read, ResultChange, Store, StoreOptions,
+    Event, Followed, NoBatch, Position, Query, Read, ResultChange, Store, StoreOptions,
     Subscription, Version, Watch, WatchEnd,
 };
 
@@ -219,7 +218,7 @@ impl Recoded {
         let mut log = Vec::new();
         while let Ok(batch) = events.try_recv() {
             let mut bytes = Vec::new();
-            Changes::<Runner>::from(batch.events().to_vec()).encode(&mut bytes);
+            store_core::internal::payload(batch.events().to_vec()).encode(&mut bytes);
             log.push(Proposal {
                 id: ProposalId {
                     term: Term::new(1),

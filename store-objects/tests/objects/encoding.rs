@@ -7,7 +7,7 @@ use crate::support::*;
 use proposer::Payload as _;
 use proptest::prelude::*;
 use prost::Message;
-use store_core::{Changes, Event, Query, Read, Schema};
+use store_core::{Event, Query, Read, Schema};
 use store_objects::wire::{
     self, Extension, InternalRaftRequest, Node, Service, StoreAction, StoreActionKind,
     StoreSnapshot, Task, store_action::Target,
@@ -74,13 +74,15 @@ fn a_shortened_deletion_has_only_the_id() {
     let deletions = changes
         .into_iter()
         .filter(|change| matches!(change, Event::Deleted(_)));
-    let deletions = Changes::<Orchestration>::from(deletions.collect::<Vec<_>>());
-    let short = deletions.shortened().unwrap();
+    let deletions = deletions.collect::<Vec<_>>();
+    let short = store_core::internal::payload(deletions.clone())
+        .shortened()
+        .unwrap();
     let read = Orchestration::def()
-        .decode_changes(&encoded(&short))
+        .decode_changes(&short.to_vec())
         .unwrap();
     assert_eq!(read.len(), KINDS.len());
-    for (read, deletion) in read.iter().zip(&*deletions) {
+    for (read, deletion) in read.iter().zip(&deletions) {
         assert_matches!(read, Event::Deleted(_));
         let (read, object) = (read.object(), deletion.object());
         assert_eq!((read.table(), read.id()), (object.table(), object.id()));

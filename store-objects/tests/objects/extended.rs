@@ -7,13 +7,13 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::{Change, Follower, Loopback, Payload as _, StartError};
+use proposer::{Change, Follower, Loopback, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 use store_core::{
-    BaseOf, Changes, Checked, Event, Kind, Meta, Object, Read as _, RuleError, Rules, Schema,
-    StateView, Store, StoreOptions, Watch, WriteError, WriteTx, check_backup, schema,
+    BaseOf, Checked, Event, Kind, Meta, Object, Read as _, RuleError, Rules, Schema, StateView,
+    Store, StoreOptions, Watch, WriteError, WriteTx, check_backup, schema,
 };
 use store_objects::wire::{Extension, Node, Resource, Service};
 use store_objects::{FoldedName, Id, Orchestration, RuleViolation, service};
@@ -83,7 +83,7 @@ fn entry<S: Schema>(
 ) -> Vec<u8> {
     let changes = store.update(|tx| write(tx).map(|()| tx.changes().to_vec()));
     let mut entry = Vec::new();
-    Changes::from(changes.unwrap().value).encode(&mut entry);
+    store_core::internal::payload(changes.unwrap().value).encode(&mut entry);
     entry
 }
 
@@ -183,11 +183,14 @@ fn recorded_data_of_an_extension_is_read_and_written_unchanged() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/extended");
     let [entry, state] = ["entry.bin", "state.bin"].map(|file| fs::read(dir.join(file)).unwrap());
     assert_eq!(written, entry);
-    assert_eq!(Changes::<Twelve>::decode(&entry).unwrap().len(), 7);
+    assert_eq!(Twelve::def().decode_changes(&entry).unwrap().len(), 7);
     let report = check_backup::<Twelve>(&state[..], None).unwrap();
     assert_eq!(report.digest, store.view().digest());
     for error in [
-        Changes::<Eleven>::decode(&entry).unwrap_err().to_string(),
+        Eleven::def()
+            .decode_changes(&entry)
+            .unwrap_err()
+            .to_string(),
         check_backup::<Eleven>(&state[..], None)
             .unwrap_err()
             .to_string(),
@@ -242,7 +245,7 @@ proptest! {
             if changes.is_empty() {
                 continue;
             }
-            Changes::from(changes.clone()).encode(&mut entry);
+            store_core::internal::payload(changes.clone()).encode(&mut entry);
             prop_assert_eq!(entry.len(), bytes);
             log.apply(&Change { version: done.version, epoch: live.view().epoch(), payload: entry }).unwrap();
             let received: Vec<Event> = watch.recv().unwrap().iter().cloned().collect();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use proposer::{Follower, Loopback};
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
-use store_core::{Changes, CreateError, Meta, Object, Read as _, Schema, Store, Watch, schema};
+use store_core::{CreateError, Meta, Object, Read as _, Schema, Store, Watch, schema};
 
 use super::tables::*;
 
@@ -107,7 +107,7 @@ fn a_follower_neither_refuses_nor_cascades_what_the_previous_release_has_logged(
     let change = proposer::Change {
         version: batch.version(),
         epoch: batch.position().epoch,
-        payload: Changes::from(batch.events().to_vec()),
+        payload: store_core::internal::payload(batch.events().to_vec()),
     };
     log.apply(&change.encoded()).unwrap();
     assert_eq!(contents(&follower.view()), "host b, host c");

@@ -4,7 +4,7 @@ use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use proposer::Payload as _;
-use store_core::{BaseOf, Changes, DeleteError, Query, Read as _, WriteError, WriteTx};
+use store_core::{BaseOf, DeleteError, Query, Read as _, WriteError, WriteTx};
 
 use super::tables::*;
 
@@ -32,7 +32,7 @@ fn a_cascade_reaches_all_extensions_and_its_changes_keep_their_order() {
             let before = tx.bytes();
             tx.delete::<Host>("a").unwrap();
             assert_eq!(tx.changes().len(), 2);
-            let own = Changes::from(tx.changes()[1..].to_vec());
+            let own = store_core::internal::payload(tx.changes()[1..].to_vec());
             assert!(tx.bytes() - before > own.encoded_len());
             tx.create(host("a"))
         };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use proposer::Follower;
 use proposer::testing::{Random, for_each_seed};
 use store_core::{
-    BaseOf, Changes, DeleteError, Deleted, Event, Kind, Query, Read as _, Schema, Snapshot, Store,
+    BaseOf, DeleteError, Deleted, Event, Kind, Query, Read as _, Schema, Snapshot, Store,
     Subscription, TransactionError, Watch, WriteError, WriteTx,
 };
 
@@ -466,7 +466,7 @@ fn replicate(watch: &mut Subscription<Monitored>, follower: &Follower) -> Vec<Ev
         let change = proposer::Change {
             version: batch.version(),
             epoch: batch.position().epoch,
-            payload: Changes::from(batch.events().to_vec()),
+            payload: store_core::internal::payload(batch.events().to_vec()),
         };
         follower.apply(&change.encoded()).unwrap();
         events.extend_from_slice(batch.events());

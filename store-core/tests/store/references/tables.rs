@@ -4,13 +4,13 @@ use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use proposer::{Loopback, Payload as _};
+use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use store_core::plumbing::{Indexes, References};
 use store_core::{
-    Change, Changes, Checked, DecodeError, Event, Index, Kind, Meta, Object, Read as _,
-    ReferenceError, RuleError, Rules, StateView, Store, StoreOptions, TransactionError, Version,
-    WriteError, WriteTx, schema,
+    Change, Checked, DecodeError, Event, Index, Kind, Meta, Object, Read as _, ReferenceError,
+    RuleError, Rules, StateView, Store, StoreOptions, TransactionError, Version, WriteError,
+    WriteTx, schema,
 };
 
 use crate::support::options;
@@ -337,7 +337,7 @@ pub(super) fn fields(error: &ReferenceError) -> String {
 }
 
 pub(super) fn encoded_len(changes: &[Event]) -> usize {
-    Changes::from(changes.to_vec()).encoded_len()
+    store_core::internal::payload(changes.to_vec()).encoded_len()
 }
 
 pub(super) fn describe(changes: &[Event]) -> String {

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Applied, Incarnation, Payload as _, Proposal, ProposalId, Proposer as _};
+use proposer::{Applied, Incarnation, Payload, Proposal, ProposalId, Proposer as _, Replica};
 use proposer_journal::{Journal, JournalOptions};
-use store_core::{Changes, Kind, Query, Read as _, Store, WriteError, WriteTx};
+use store_core::{Kind, Query, Read as _, Store, WriteError, WriteTx};
 
 use crate::awkward::{Cause, Job, Note, Tables, Value};
 use crate::support::manual::Manual;
@@ -63,7 +63,10 @@ fn run(seed: u64) {
                     incarnation: Incarnation::default(),
                     version: change.version,
                 };
-                let (epoch, payload) = (change.epoch, sent(&short.unwrap_or(change.payload)));
+                let (epoch, payload) = (
+                    change.epoch,
+                    sent(&*short.unwrap_or(change.payload), &*manual.replica()),
+                );
                 let applied = manual.replica().apply(Proposal { id, epoch, payload });
                 assert_eq!(applied, Applied::Accepted);
             }
@@ -80,11 +83,10 @@ fn open(dir: &Path) -> (Log, Store<Tables>) {
 }
 
 /// Returns the changes as they arrive at another replica.
-fn sent(changes: &Changes<Tables>) -> Changes<Tables> {
-    let mut bytes = Vec::new();
-    changes.encode(&mut bytes);
-    assert_eq!(bytes.len(), changes.encoded_len());
-    Changes::decode(&bytes).unwrap()
+fn sent(payload: &dyn Payload, receiver: &dyn Replica) -> Arc<dyn Payload> {
+    let bytes = payload.to_vec();
+    assert_eq!(bytes.len(), payload.encoded_len());
+    receiver.decode(&bytes).unwrap()
 }
 
 /// Returns the jobs in the order of their index, and the notes.

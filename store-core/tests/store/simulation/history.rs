@@ -1,7 +1,7 @@
 //! The expected state at every version, computed from the log alone. Every store is compared with it.
 
 use proposer::{Epoch, Version};
-use store_core::{Event, Snapshot};
+use store_core::{Event, Schema as _, Snapshot};
 
 use crate::simulation::log::Log;
 use crate::simulation::report::Report;
@@ -75,7 +75,9 @@ impl History {
                 .expect("it starts with the empty store");
             let mut state = newest.state.clone();
             let restores = newest.epoch.is_some_and(|epoch| epoch != proposal.epoch);
-            let mut events = proposal.payload.to_vec();
+            let logged = Runner::def().decode_changes(&proposal.payload.to_vec());
+            let logged = logged.expect("the log has decoded it before");
+            let mut events = logged.clone();
             for event in &mut events {
                 if let Event::Updated { old, new } = event {
                     *old = state.get(new).cloned();
@@ -87,7 +89,7 @@ impl History {
                         .note(format!("{}: {event:?}: {followed:?}", proposal.id));
                 }
             }
-            let operations = proposal.payload.iter().filter_map(operation);
+            let operations = logged.iter().filter_map(operation);
             let operations = operations.filter(|_| !restores).collect();
             self.versions.push(Past {
                 digest: state.digest(),

@@ -8,6 +8,11 @@ use proposer::{
     Outcome, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
 };
 
+/// Returns the replica of an empty store, which decodes payloads and compares formats as any store of this schema does.
+pub fn empty_replica<S: store_core::Schema>() -> Arc<dyn Replica> {
+    store_core::internal::offline::load::<S, _>(|replica| replica).0
+}
+
 /// Accepts proposals, and keeps them until the test commits or drops them.
 #[derive(Clone)]
 pub struct Manual {

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, OnceLock};
 use controlapi_rpc::watch_server::Watch;
 use proposer::{
     AbortReason, Accepted, Applied, Caller, Change, Cluster, HistoryError, Incarnation, Key,
-    Limits, LogHealth, Loopback, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica,
-    StartError, Tail, Term,
+    Limits, LogHealth, Loopback, Proposal, ProposalId, Proposer, Rejected, Replica, StartError,
+    Tail, Term,
 };
 use stated::{Shutdown, WatchService, shutdown};
-use store_core::{Changes, Store, StoreOptions, Version, WriteError, WriteTx};
+use store_core::{Store, StoreOptions, Version, WriteError, WriteTx};
 use store_objects::wire::select_by::By;
 use store_objects::wire::watch_request::WatchEntry;
 use store_objects::wire::{
@@ -19,7 +19,6 @@ use store_objects::{Id, Orchestration};
 use tokio_stream::StreamExt as _;
 use tonic::{Code, Request, Status};
 
-type Payload = Changes<Orchestration>;
 type Messages = <WatchService as Watch>::WatchStream;
 
 /// The log of a follower. It has only what the test passes on, and no old objects.
@@ -114,10 +113,15 @@ impl Pair {
     ) {
         let mut changes = self.leader.watch(store_core::Watch::everything());
         let done = self.leader.update(transaction).unwrap();
-        let mut bytes = Vec::new();
-        Payload::from(changes.recv().unwrap().events().to_vec()).encode(&mut bytes);
-        let (version, epoch, payload) =
-            (done.version, done.epoch, Payload::decode(&bytes).unwrap());
+        let sent = store_core::internal::payload(changes.recv().unwrap().events().to_vec());
+        let payload = self
+            .log
+            .replica
+            .get()
+            .unwrap()
+            .decode(&sent.to_vec())
+            .unwrap();
+        let (version, epoch) = (done.version, done.epoch);
         let change = Change {
             version,
             epoch,

@@ -427,7 +427,7 @@ mod tests {
                 version,
             },
             epoch: Epoch::new(7),
-            payload: Arc::new(Blob::new(1, 1)),
+            payload: Blob::new(1, 1).into(),
         };
         assert_eq!(
             crate::base::codec::encode_group(std::slice::from_ref(&leap))[0],

@@ -41,10 +41,11 @@ impl History {
         let (backed_up, restored) = (random.below(24), 12 + random.below(24));
         for run in 0..3 {
             let journal = Arc::new(open(&site.path("data"), key.as_ref()).unwrap());
-            let store = Store::new(Arc::clone(&journal)).unwrap();
+            let store = Store::<Tables>::new(Arc::clone(&journal)).unwrap();
             for step in run * 8..(run + 1) * 8 {
                 if step == restored {
-                    let (other, mut saved) = (Store::new(Loopback::new()).unwrap(), Vec::new());
+                    let (other, mut saved) =
+                        (Store::<Tables>::new(Loopback::new()).unwrap(), Vec::new());
                     fill(&other);
                     other.save_plain(&mut saved).unwrap();
                     store.restore(&*saved).unwrap();
@@ -139,7 +140,7 @@ impl History {
     /// Follows the advice of a start. Returns `None` if it can salvage nothing.
     fn start(&self, has_backup: bool) -> Option<Store<Tables>> {
         let (data, key) = (self.site.path("data"), self.key.as_ref());
-        let advice = match open(&data, key).and_then(Store::new) {
+        let advice = match open(&data, key).and_then(Store::<Tables>::new) {
             Ok(store) => return Some(store),
             Err(error) => error.to_string(),
         };
@@ -150,10 +151,12 @@ impl History {
         }
         let before = files(&data);
         let new = open(&self.site.path("new"), key).unwrap();
-        let salvaged = Store::new(new.bootstrap_from(&data)).map(|store| store.close());
+        let salvaged = Store::<Tables>::new(new.bootstrap_from(&data)).map(|store| store.close());
         assert!(files(&data) == before, "the salvage has changed a file");
         match salvaged {
-            Ok(()) => Some(Store::new(open(&self.site.path("new"), key).unwrap()).unwrap()),
+            Ok(()) => {
+                Some(Store::<Tables>::new(open(&self.site.path("new"), key).unwrap()).unwrap())
+            }
             Err(error) => {
                 assert_has(&error.to_string(), "nothing can be salvaged");
                 None
@@ -242,7 +245,7 @@ fn the_advice_works_without_the_data_key() {
     fs::write(site.path("newest.backup"), &history.backup.0).unwrap();
     for content in [Some(&flipped[..]), Some(&whole[..9]), None] {
         history.lay(&file, content);
-        let start = || open(&data, key).and_then(Store::new);
+        let start = || open(&data, key).and_then(Store::<Tables>::new);
         for advice in [
             start().unwrap_err().to_string(),
             history.run("check").unwrap_err(),
@@ -251,7 +254,7 @@ fn the_advice_works_without_the_data_key() {
             assert_has(&advice, "start an empty directory from your newest backup");
         }
         let new = open(&site.path("new"), key).unwrap();
-        let restored = Store::new(new.bootstrap_from(site.path("newest.backup")));
+        let restored = Store::<Tables>::new(new.bootstrap_from(site.path("newest.backup")));
         history.check_rule(restored.ok(), history.backup.1);
         fs::write(&file, &whole).unwrap();
         assert_eq!(start().unwrap().view().digest(), history.last().1);
@@ -308,7 +311,7 @@ fn the_advice_for_a_backup_that_is_newer_than_the_directory_leads_to_that_backup
     let (site, mut saved) = (Site::new(), Vec::new());
     let data = site.path("data");
     let journal = Arc::new(open(&data, None).unwrap());
-    let store = Store::new(Arc::clone(&journal)).unwrap();
+    let store = Store::<Tables>::new(Arc::clone(&journal)).unwrap();
     add(&store, 1, "ant");
     store.save(&mut saved).unwrap();
     add(&store, 2, "bee");
@@ -319,7 +322,8 @@ fn the_advice_for_a_backup_that_is_newer_than_the_directory_leads_to_that_backup
     store.close();
     fs::remove_file(files(&data.join("log")).pop_last().unwrap().0).unwrap();
 
-    let start = |from: &Path| Store::new(open(&site.path("new"), None)?.bootstrap_from(from));
+    let start =
+        |from: &Path| Store::<Tables>::new(open(&site.path("new"), None)?.bootstrap_from(from));
     let advice = start(&data).unwrap_err().to_string();
     assert_has(&advice, "it has version 4 in epoch");
     assert_has(
@@ -338,7 +342,7 @@ fn starts_from_one_source_differ_soon_after_a_leap() {
     fill(&site.journal());
     let start = |name: &str, from: &str| {
         let new = open(&site.path(name), None).unwrap();
-        Store::new(new.bootstrap_from(site.path(from))).unwrap()
+        Store::<Tables>::new(new.bootstrap_from(site.path(from))).unwrap()
     };
     let salvaged = start("salvaged", "data");
     salvaged
@@ -382,10 +386,10 @@ fn a_salvage_says_what_is_lost_and_refuses_the_backup_of_another_journal() {
     let salvage = || {
         let new = open(&site.path("new"), None)?.bootstrap_from(site.path("data"));
         let new = Arc::new(new);
-        Store::new(Arc::clone(&new)).map(|_| new.stats())
+        Store::<Tables>::new(Arc::clone(&new)).map(|_| new.stats())
     };
 
-    let other = Store::new(Loopback::new()).unwrap();
+    let other = Store::<Tables>::new(Loopback::new()).unwrap();
     fill(&other);
     other
         .backup()
@@ -436,7 +440,7 @@ fn a_backup_is_salvaged_if_nothing_is_left_of_the_log() {
         }
         let new = open(&site.path("new"), None).unwrap();
         let new = Arc::new(new.bootstrap_from(site.path("data")));
-        let view = Store::new(Arc::clone(&new)).unwrap().view();
+        let view = Store::<Tables>::new(Arc::clone(&new)).unwrap().view();
         assert_eq!((view.digest(), new.stats().lost), (saved, Some(lost)));
     }
 }
@@ -469,9 +473,9 @@ fn a_power_loss_leaves_a_whole_salvage_or_none() {
     let history = History::new(&mut Random::new(1), None);
     let program = |run: &mut Run<bool>| {
         let new = || open(&run.dir.join("new"), None).unwrap();
-        let salvaged = Store::new(new().bootstrap_from(history.site.path("data")));
+        let salvaged = Store::<Tables>::new(new().bootstrap_from(history.site.path("data")));
         assert!(salvaged.is_err() || !run.promised(), "the state is gone");
-        let store = salvaged.or_else(|_| Store::new(new())).unwrap();
+        let store = salvaged.or_else(|_| Store::<Tables>::new(new())).unwrap();
         run.promise(|exists| *exists = true);
         assert_eq!(store.view().digest(), history.last().1);
     };

@@ -169,7 +169,7 @@ fn a_member_that_was_opened_before_the_fork_does_not_start() {
     let before = contents(dir.path());
     assert!(in_child(|| {
         let (raft, storage) = logs.take().unwrap();
-        assert!(names_the_fork(&Store::new(raft).unwrap_err()));
+        assert!(names_the_fork(&Store::<Jobs>::new(raft).unwrap_err()));
         assert!(names_the_fork(&storage.set_key(None).unwrap_err()));
         names_the_fork(&lone_member(storage).bootstrap().unwrap_err())
     }));

@@ -8,7 +8,7 @@ use std::sync::{Arc, RwLock};
 use proposer::testing::{Blob, End, Recorder};
 use proposer::{
     AbortReason, Applied, CompactionLimit, DecodeError, LogPosition, Outcome, Payload, Peer,
-    Proposal, Proposer as _, Replica, RestoreError, Term,
+    Proposal, Proposer, Replica, RestoreError, Term,
 };
 use proposer_journal::{Journal, JournalOptions};
 use proposer_raft::{InProcess, MemberId, Raft, RaftBuilder, RaftOptions, Storage};

@@ -5,14 +5,11 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use proposer::{
-    AbortReason, Change, Cluster, ClusterFuture, ClusterStats, ForwardError, Handler, HistoryError,
-    Instances, LogStats, Loopback, MemberStats, Proposal, Proposer, Rejected, Replica,
-    RequestError, StartError, Term, Version,
+    AbortReason, Accepted, Caller, Change, Cluster, ClusterFuture, ClusterStats, Confirmation,
+    ForwardError, Handler, HistoryError, Instances, Key, Limits, LogHealth, LogStats, Loopback,
+    MemberStats, Proposal, Proposer, Quorum, Rejected, Replica, RequestError, StartError, Term,
+    Version,
 };
-use store_core::Changes;
-use store_objects::Orchestration;
-
-type Payload = Changes<Orchestration>;
 
 /// What the log reports.
 pub(super) struct Symptoms {
@@ -67,8 +64,8 @@ impl Symptoms {
 }
 
 pub(super) struct SickLog {
-    inner: Loopback<Payload>,
-    replica: OnceLock<Weak<dyn Replica<Payload>>>,
+    inner: Loopback,
+    replica: OnceLock<Weak<dyn Replica>>,
     symptoms: Symptoms,
 }
 
@@ -88,38 +85,56 @@ impl SickLog {
     }
 }
 
-impl Proposer<Payload> for SickLog {
-    fn start(&self, replica: Arc<dyn Replica<Payload>>) -> Result<(), StartError> {
+impl Proposer for SickLog {
+    fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
         self.replica.get_or_init(|| Arc::downgrade(&replica));
         self.inner.start(replica)
     }
 
-    fn propose(&self, proposal: Proposal<Payload>) -> Result<(), Rejected<Payload>> {
-        self.inner.propose(proposal)
+    fn propose(&self, proposal: Proposal, caller: Caller) -> Result<Accepted, Rejected> {
+        self.inner.propose(proposal, caller)
     }
 
-    fn changes_between(
+    fn history(
         &self,
         after: Version,
         through: Version,
-    ) -> Result<Vec<Change<Payload>>, HistoryError> {
-        self.inner.changes_between(after, through)
+        bytes_max: usize,
+    ) -> Result<Vec<Change>, HistoryError> {
+        self.inner.history(after, through, bytes_max)
+    }
+
+    fn limits(&self) -> Limits {
+        self.inner.limits()
+    }
+
+    fn health(&self) -> LogHealth {
+        LogHealth {
+            overdue_flush: self.symptoms.overdue_flush,
+            stats: Some(self.symptoms.log.clone()),
+        }
+    }
+
+    fn key(&self) -> Option<Key> {
+        self.inner.key()
     }
 
     fn cluster(&self) -> Option<&dyn Cluster> {
         Some(self)
     }
 
-    fn overdue_flush(&self) -> Option<Duration> {
-        self.symptoms.overdue_flush
-    }
-
-    fn log_stats(&self) -> Option<LogStats> {
-        Some(self.symptoms.log.clone())
-    }
-
     fn stop(&self) {
         self.inner.stop();
+    }
+}
+
+impl Quorum for SickLog {
+    fn confirm(&self, _: Term, confirmation: Confirmation) {
+        confirmation.answer(Ok(()));
+    }
+
+    fn raise_term(&self, _: Term, confirmation: Confirmation) {
+        confirmation.answer(Ok(()));
     }
 }
 

@@ -13,6 +13,7 @@ use proposer::Loopback;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use store_core::{Event, Kind, Query, Read as _, Schema as _, Store};
+use store_objects::StoreObject;
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{FoldedName, Id, Orchestration, node, service, task};
 

@@ -96,10 +96,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     assert_eq!(Backup::of(found)?, nightly);
 
     let batch = backups.recv()?;
+    let changed = batch.events()[0].of::<Resource>().ok_or("no resource")?;
     println!(
         "version {}: {} has changed",
         batch.version(),
-        batch.events()[0].object().id()
+        changed.object().id
     );
     assert_eq!(batch.version(), view.version());
     Ok(())

@@ -64,6 +64,8 @@ const PRIMARY: usize = 0;
 /// #     fn meta(&self) -> Meta { Meta::default() }
 /// #     fn set_meta(&mut self, _: Meta) {}
 /// #     fn indexes(list: &mut Indexes<Self>) { list.add(BY_ZONE); }
+/// # }
+/// # impl store_core::Encoding for Host {
 /// #     fn encode(&self, _: &mut Vec<u8>) {}
 /// #     fn decode(_: &[u8]) -> Result<Self, DecodeError> { Err("not stored".into()) }
 /// # }

@@ -18,6 +18,7 @@ use crate::object::{ROUND_TRIP_CHANGES_MAX, distance, with_buffer};
 use crate::schema::codec::Record;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
+use crate::schema::kind_def::KindDef;
 use crate::schema::records::{Body, Records};
 
 const RESTLESS: &str =
@@ -35,9 +36,7 @@ pub(crate) fn written(object: &mut DynObject, records: &mut Records) -> Result<B
 
 fn write(object: &mut DynObject, records: &mut Records) -> Result<Body, DecodeError> {
     let kind = object.kind();
-    // Counting is much faster than encoding. But the check of a derived object visits all of it, and may as well write the log's bytes.
-    let is_only_counted = kind.is_exact && !(kind.is_derived && records.keeps_bytes());
-    if is_only_counted {
+    if is_only_counted(kind, records) {
         let counted = object.erased().count_checked();
         let (len, found) = counted.map_err(RuleError::into_source)?;
         if found.fragile.is_none() {
@@ -60,19 +59,27 @@ fn write(object: &mut DynObject, records: &mut Records) -> Result<Body, DecodeEr
     })
 }
 
+/// Whether a transaction leaves the encoding of an object to the log, which makes it outside the writer lock.
+const fn is_only_counted(kind: &KindDef, records: &Records) -> bool {
+    // Counting is much faster than encoding. But serde visits all of a derived object anyway, and may as well write the log's bytes.
+    kind.is_exact && !(kind.is_derived && records.keeps_bytes())
+}
+
 /// Stages the record of a stored object that a transaction deletes.
 ///
 /// # Errors
 /// If replicas could not decode it. The log stores the whole object, which an earlier release may have written.
 pub(crate) fn deleted(object: &DynObject, records: &mut Records) -> Result<Body, RuleError> {
     let kind = object.kind();
-    if kind.is_exact {
+    if is_only_counted(kind, records) {
         return Ok(Body::counted(kind, object.body_len()));
     }
     let what = "must be updated before it can be deleted, because the log stores deleted objects";
     refusing(object, what, || {
         Record::of(object, |record| {
-            copy_of(object, record.body)?;
+            if !kind.is_exact {
+                copy_of(object, record.body)?;
+            }
             Ok(records.stage(record))
         })
     })

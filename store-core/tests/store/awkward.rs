@@ -5,7 +5,7 @@ use std::hash::{BuildHasherDefault, DefaultHasher};
 
 use proposer::testing::Random;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser};
-use store_core::{Encoding, DecodeError, Meta, Object, Schema, schema};
+use store_core::{DecodeError, Encoding, Meta, Object, Schema, schema};
 
 #[derive(Debug)]
 pub(crate) struct Tables;

@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use std::thread;
 
 use proposer::testing::{Random, for_each_seed};
 use proposer::{Applied, Loopback, Payload as _, Proposal};
@@ -227,7 +226,10 @@ fn the_prepared_bytes_are_the_encoding_of_the_changes() {
                 assert_eq!(calls(|| prepared = proposal.payload.to_vec()), 0);
                 assert_eq!(proposal.payload.encoded_len(), prepared.len());
                 let changes = Tables::def().decode_changes(&prepared).unwrap();
-                assert_eq!(changes.iter().map(Event::encoded_len).sum::<usize>(), prepared.len());
+                assert_eq!(
+                    changes.iter().map(Event::encoded_len).sum::<usize>(),
+                    prepared.len()
+                );
                 logs[0].commit(1);
                 proposal.payload = logs[1].replica().decode(&prepared).unwrap();
                 assert_eq!(calls(|| assert!(proposal.payload.to_vec() == prepared)), 0);

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use proposer::Loopback;
 use store_core::plumbing::Indexes;
-use store_core::{Encoding, DecodeError, Digest, Meta, Object, Schema, Store, Watch, schema};
+use store_core::{DecodeError, Digest, Encoding, Meta, Object, Schema, Store, Watch, schema};
 
 thread_local! {
     /// Number of objects that this thread has encoded.

@@ -11,7 +11,9 @@ use crate::support::manual::Manual;
 use proposer::{AbortReason, Applied, Incarnation, Outcome, Proposal, ProposalId, Replica, Term};
 use store_core::internal::payload;
 use store_core::plumbing::Indexes;
-use store_core::{Encoding, DecodeError, Event, Index, Meta, Object, Read, Schema, Store, Version, schema};
+use store_core::{
+    DecodeError, Encoding, Event, Index, Meta, Object, Read, Schema, Store, Version, schema,
+};
 
 /// An object that calls its store when it is dropped.
 #[derive(Clone, Debug, Default)]
@@ -310,6 +312,8 @@ fn foreign(replica: &dyn Replica, number: u64) -> Proposal {
             version,
         },
         epoch: replica.log_position().epoch,
-        payload: payload(vec![Event::Created(AnyObject::UsesStoreOnDrop(Arc::new(object)).into())]),
+        payload: payload(vec![Event::Created(
+            AnyObject::UsesStoreOnDrop(Arc::new(object)).into(),
+        )]),
     }
 }

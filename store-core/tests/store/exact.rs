@@ -7,8 +7,7 @@ use std::sync::Arc;
 use proposer::{Loopback, RestoreError};
 use serde::{Deserialize, Serialize};
 use store_core::{
-    DecodeError, Event, Key, KeyBuf, Meta, Object, Read as _, Schema, Store, StoreOptions, Table,
-    schema,
+    Key, KeyBuf, Meta, Object, Read as _, Schema, Store, StoreOptions, Table, schema,
 };
 
 use crate::awkward::Value;

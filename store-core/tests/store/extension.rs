@@ -5,11 +5,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use proposer::{Loopback, Payload as _};
 use serde::{Deserialize, Serialize};
 use store_core::internal::payload;
-use store_core::{
-    BaseOf, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema,
-};
+use store_core::{BaseOf, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema};
 
-use crate::support::manual::{check_formats, formats};
+use crate::support::manual::empty_replica;
 
 macro_rules! tables {
     ($($(#[$option:meta])* $table:ident),+) => {$(
@@ -66,7 +64,10 @@ fn written<S: Schema>(
 /// Returns the tables of the changes in their order, and the number of saved objects.
 fn read<S: Schema>((entry, saved): &(Vec<u8>, Vec<u8>)) -> (Vec<&'static str>, usize) {
     let changes = S::def().decode_changes(entry).unwrap();
-    let tables = changes.iter().map(|change| change.object().table()).collect();
+    let tables = changes
+        .iter()
+        .map(|change| change.object().table())
+        .collect();
     let report = store_core::check_backup::<S>(&saved[..], None).unwrap();
     (tables, report.objects())
 }
@@ -95,8 +96,12 @@ fn an_extension_and_a_list_of_the_same_tables_read_each_other() {
 
 #[test]
 fn members_compare_all_tables_and_accept_those_that_a_base_has_retired() {
-    check_formats::<Mine>(&formats::<Flat>()).unwrap();
-    let error = check_formats::<Base>(&formats::<Mine>()).unwrap_err();
+    empty_replica::<Mine>()
+        .check_formats(&empty_replica::<Flat>().formats())
+        .unwrap();
+    let error = empty_replica::<Base>()
+        .check_formats(&empty_replica::<Mine>().formats())
+        .unwrap_err();
     assert_eq!(error.to_string(), "table `rack` is unknown");
 }
 
@@ -156,11 +161,11 @@ fn code_for_the_base_is_a_part_of_the_transaction_even_if_it_panics() {
         };
         assert!(catch_unwind(AssertUnwindSafe(|| Base::write(tx, panics))).is_err());
         tx.create(Rack::from(2))?;
-        assert_eq!(
-            tx.bytes(),
-            payload(tx.changes().to_vec()).encoded_len()
-        );
-        let of_base = tx.changes().iter().map(|it| it.object().to_any::<Base>().is_some());
+        assert_eq!(tx.bytes(), payload(tx.changes().to_vec()).encoded_len());
+        let of_base = tx
+            .changes()
+            .iter()
+            .map(|it| it.object().to_any::<Base>().is_some());
         Ok::<_, CreateError>(of_base.collect::<Vec<_>>())
     });
     assert_eq!(committed.unwrap().value, [false, true, false]);

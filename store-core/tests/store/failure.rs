@@ -13,7 +13,7 @@ use store_core::{NoBatch, Read as _, Store, TransactionError, Version, Watch, Wa
 #[test]
 fn everybody_hears_why_the_log_has_failed() {
     let log = Manual::new();
-    let store = Store::with_options(log.clone(), options()).unwrap();
+    let store = Store::<Runner>::with_options(log.clone(), options()).unwrap();
     let mut events = store.watch(Watch::everything());
     let waiting = store.wait_for(Version::new(7));
     let in_flight = store.submit(|tx| tx.create(job("a")));
@@ -76,7 +76,7 @@ fn a_store_that_is_closed_has_not_failed() {
 #[test]
 fn a_creation_grows_the_state_and_a_deletion_does_not() {
     let log = Manual::new();
-    let store = Store::with_options(log.clone(), options()).unwrap();
+    let store = Store::<Runner>::with_options(log.clone(), options()).unwrap();
     let id = "a".to_owned();
     let grows = || {
         let grows = log.proposals()[0].payload.grows();

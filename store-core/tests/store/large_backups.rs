@@ -13,7 +13,7 @@ use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use store_core::DynObject;
 use store_core::internal::payload;
-use store_core::{Event, Kind, Meta, Object, Read as _, Store, Watch, schema};
+use store_core::{Event, Meta, Object, Read as _, Store, Watch, schema};
 
 use crate::support::manual::Manual;
 use crate::support::{Job, Runner, create, job, store};
@@ -295,6 +295,10 @@ fn a_tombstone_that_cannot_be_decoded_is_not_logged_even_for_an_exact_table() {
     schema! { struct Notes { Note } }
 
     let (id, meta, text) = (1, Meta::default(), "x".repeat(100));
-    let deletion = Event::Deleted(DynObject::new::<Notes, _>(Arc::new(Note { id, meta, text })));
+    let deletion = Event::Deleted(DynObject::new::<Notes, _>(Arc::new(Note {
+        id,
+        meta,
+        text,
+    })));
     assert!(payload(vec![deletion]).shortened().is_none());
 }

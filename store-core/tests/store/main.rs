@@ -51,6 +51,7 @@ mod reports;
 mod restart;
 mod retired;
 mod runs;
+mod same_bytes;
 mod schema;
 mod selective;
 mod simulation;

@@ -14,9 +14,7 @@ use proposer::{
     ProposalId, Term,
 };
 use store_core::internal::payload;
-use store_core::{
-    CreateError, Event, Pending, Query, Read, Store, TransactionError, Version,
-};
+use store_core::{CreateError, Event, Pending, Query, Read, Store, TransactionError, Version};
 
 fn manual() -> (Store<Runner>, Manual) {
     let log = Manual::new();

@@ -117,7 +117,9 @@ fn observe<S: Schema, O: Pod + Kind<S>>(spec: &Spec) -> Result<Seen, String> {
     let (stored, digest) = (created.spec(), store.view().digest().to_string());
     let again = |pod: &mut O| pod.set(&pod.spec()).unwrap();
     let rewritten = store.update(|tx| tx.modify_if_changed::<O>(&0, again));
-    let deletion = payload(vec![Event::Deleted(DynObject::new::<S, O>(Arc::clone(&created)))]);
+    let deletion = payload(vec![Event::Deleted(DynObject::new::<S, O>(Arc::clone(
+        &created,
+    )))]);
     let json = serde_json::to_string(&*created).unwrap();
     let sent = PlainPod {
         spec: stored.clone(),

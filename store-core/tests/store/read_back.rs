@@ -6,8 +6,8 @@ use std::sync::Arc;
 use proposer::{Loopback, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
-use store_core::{Encoding, 
-    CreateError, DecodeError, Event, Meta, Object, Read as _, RuleError, Schema, Store,
+use store_core::{
+    CreateError, DecodeError, Encoding, Meta, Object, Read as _, RuleError, Schema, Store,
     TransactionError, schema,
 };
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
-use crate::support::any;
+use crate::support::typed;
 use crate::support::*;
 use proposer::{
     Accepted, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth, Loopback, Proposal,
@@ -276,8 +276,7 @@ fn a_watch_never_guesses_whether_an_unknown_old_object_matched() {
     let store = without_the_old_object(move_to_worker_new);
     let (key, of) = (Query::<Job>::key_prefix, |worker| BY_WORKER.eq(worker));
     let (query, jobs) = (Watch::query, Watch::table::<Job>);
-    let had_a_worker =
-        |event: &Event| matches!(event.old().map(any), Some(AnyObject::Job(job)) if job.worker.is_some());
+    let had_a_worker = |event: &Event| matches!(event.old().map(typed), Some(AnyObject::Job(job)) if job.worker.is_some());
     let cases = [
         (query(of("other")), None),
         (query(of("old")), None),
@@ -472,7 +471,7 @@ fn a_watch_of_nothing_goes_through_the_whole_past() {
 #[test]
 fn a_predicate_that_panics_ends_its_watch() {
     let (store, _log) = ten();
-    let watch = Watch::everything().filter(|event| match &any(event.object()) {
+    let watch = Watch::everything().filter(|event| match &typed(event.object()) {
         AnyObject::Job(job) => {
             assert!(job.priority < 4, "a test of what a panic does");
             true

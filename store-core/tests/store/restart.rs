@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::support::*;
 use proposer::HistoryError;
 use proposer_journal::{Journal, JournalOptions};
+use store_core::DynObject;
 use store_core::{Event, NoBatch, Position, Read as _, Store, Subscription, Version, Watch};
 
 type Log = Arc<Journal>;
@@ -46,11 +47,9 @@ fn go_on(store: &Store<Runner>) {
     create(store, "c");
 }
 
-fn priority(object: &AnyObject) -> (&str, i64) {
-    match object {
-        AnyObject::Job(job) => (&job.id, job.priority),
-        AnyObject::Worker(_) => unreachable!("the test has no workers"),
-    }
+fn priority(object: &DynObject) -> (&str, i64) {
+    let job = object.of::<Job>().expect("the test has no workers");
+    (&job.id, job.priority)
 }
 
 /// Returns a description of each event that has arrived.

@@ -2,7 +2,6 @@
 
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::plumbing::KindDef;
 use store_core::{Checked, Meta, Object, RuleError, Rules, Schema, StateView, Store};
 
 mod old {
@@ -71,7 +70,10 @@ fn one_declaration_takes_paths_conditions_rules_and_items() {
         tx.create(Job::default())
             .map(|_| tx.changes()[0].object().clone())
     });
-    assert!(matches!(created.unwrap().value.to_any::<Tables>(), Some(Any::Job(_))));
+    assert!(matches!(
+        created.unwrap().value.to_any::<Tables>(),
+        Some(Any::Job(_))
+    ));
 }
 
 /// Tables have an implementation of `Kind` for every extension. It must not conflict with these rules, nor stop the inference.

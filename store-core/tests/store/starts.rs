@@ -187,7 +187,9 @@ fn a_replay_leaves_the_first_bad_transaction_to_the_log() {
             changes.push(Event::Deleted(AnyObject::Job(Arc::clone(job)).into()));
         }
         changes.extend(vec![
-            Event::Created(AnyObject::Job(Arc::new(job("twice"))).into());
+            Event::Created(
+                AnyObject::Job(Arc::new(job("twice"))).into()
+            );
             2
         ]);
         proposals[bad].payload = payload(changes);
@@ -243,7 +245,7 @@ fn a_log_saves_whole_states_while_it_replays() {
             }
         });
     });
-    let reader = Store::with_options(of_reader, options()).unwrap();
+    let reader = Store::<Runner>::with_options(of_reader, options()).unwrap();
     assert_eq!(reader.view().digest(), writer.view().digest());
 }
 

@@ -6,12 +6,12 @@ use std::assert_matches;
 use std::fs;
 use std::path::Path;
 
-use crate::support::manual::{check_formats, formats};
+use crate::support::manual::empty_replica;
 use crate::support::{Job, Runner, Worker, create, job, worker};
 use proposer::{Loopback, Payload as _, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use store_core::plumbing::Indexes;
-use store_core::{Encoding, DecodeError, Index, Meta, Object, Read as _, Schema, Store, schema};
+use store_core::{DecodeError, Encoding, Index, Meta, Object, Read as _, Schema, Store, schema};
 
 /// Declares a schema under a name, with the tables in this order.
 macro_rules! schemas {
@@ -269,12 +269,14 @@ fn a_schema_with_two_tables_or_indexes_of_one_name_is_refused() {
 #[test]
 fn a_release_knows_which_formats_of_others_it_reads() {
     fn check<By: Schema, Of: Schema>() -> Result<(), String> {
-        let formats = formats::<Of>();
+        let formats = empty_replica::<Of>().formats();
         for cut in 1..formats.len() {
             // Cut or not, foreign bytes never panic.
-            let _ = check_formats::<By>(&formats[..cut]);
+            let _ = empty_replica::<By>().check_formats(&formats[..cut]);
         }
-        check_formats::<By>(&formats).map_err(|error| error.to_string())
+        empty_replica::<By>()
+            .check_formats(&formats)
+            .map_err(|error| error.to_string())
     }
     assert_eq!(check::<Longer, Shorter>(), Ok(()));
     assert_eq!(

@@ -13,7 +13,7 @@
 
 use std::assert_matches;
 
-use crate::support::any;
+use crate::support::typed;
 use crate::support::*;
 use proposer::HistoryError;
 use store_core::{
@@ -30,7 +30,7 @@ fn created<O: store_core::Kind<Runner>>() -> Watch<Runner> {
 fn drain(events: &mut Subscription<Runner>) -> Vec<(u64, Vec<String>)> {
     std::iter::from_fn(|| events.try_recv().ok())
         .map(|batch| {
-            let ids = batch.iter().map(|event| match &any(event.object()) {
+            let ids = batch.iter().map(|event| match &typed(event.object()) {
                 AnyObject::Job(job) => job.id.clone(),
                 AnyObject::Worker(worker) => worker.id.clone(),
             });

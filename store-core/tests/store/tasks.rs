@@ -82,7 +82,9 @@ fn an_async_update_stops_after_the_maximum_number_of_attempts() {
                 version,
             },
             epoch: store.view().epoch(),
-            payload: payload(vec![Event::Created(AnyObject::Worker(Arc::new(other)).into())]),
+            payload: payload(vec![Event::Created(
+                AnyObject::Worker(Arc::new(other)).into(),
+            )]),
         }
     };
     let end = {

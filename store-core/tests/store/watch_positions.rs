@@ -160,9 +160,11 @@ fn updates_resumed_from_the_log_have_old_objects() {
             .unwrap();
         let mut olds = Vec::new();
         while let Ok(batch) = events.try_recv() {
-            olds.extend(batch.iter().map(|event| {
-                event.old().map(|old| old.of::<Job>().unwrap().priority)
-            }));
+            olds.extend(
+                batch
+                    .iter()
+                    .map(|event| event.old().map(|old| old.of::<Job>().unwrap().priority)),
+            );
         }
         olds
     };

@@ -148,7 +148,9 @@ fn watch(random: &mut Random) -> (Watch<Tables>, Test<Event>) {
     fn either<O: store_core::Kind<Tables>>(test: Test<O>) -> Test<Event> {
         Arc::new(move |event| {
             let objects = event.old().into_iter().chain([event.object()]);
-            objects.filter_map(DynObject::of::<O>).any(|object| test(object))
+            objects
+                .filter_map(DynObject::of::<O>)
+                .any(|object| test(object))
         })
     }
     match random.below(8) {

@@ -4,7 +4,7 @@ use std::assert_matches;
 use std::fmt::Write as _;
 use std::thread;
 
-use crate::support::any;
+use crate::support::typed;
 use crate::support::*;
 use proposer::{HistoryError, Loopback, LoopbackOptions};
 use store_core::{
@@ -29,8 +29,8 @@ fn short(batch: &EventBatch<Runner>) -> String {
             Event::Updated { .. } => '~',
             Event::Deleted(_) => '-',
         };
-        let object = any(event.object());
-let id = match &object {
+        let object = typed(event.object());
+        let id = match &object {
             AnyObject::Job(job) => &job.id,
             AnyObject::Worker(worker) => &worker.id,
         };

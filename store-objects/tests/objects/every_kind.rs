@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use crate::support::*;
 use prost_reflect::DescriptorPool;
-use store_core::plumbing::KindDef;
 use store_core::{CreateError, DeleteError, Query, Read, Schema as _, UpdateError};
 use store_objects::phrases::OUT_OF_SEQUENCE;
 use store_objects::wire::{self, Extension};

@@ -81,7 +81,9 @@ fn value(kind: &Kind, random: &mut TestRng) -> Value {
 fn survives<O: Sample + Message + Default>(kind: &str, random: &mut TestRng) {
     const { assert!(O::ENCODING_IS_EXACT) };
     let bytes = message(&descriptor(kind), random).encode_to_vec();
-    let object = DynObject::new::<Orchestration, O>(<O as Message>::decode(bytes.as_slice()).unwrap().into());
+    let object = DynObject::new::<Orchestration, O>(
+        <O as Message>::decode(bytes.as_slice()).unwrap().into(),
+    );
     let change = Event::Created(object.clone());
     let (mut logged, mut saved) = (Vec::new(), Vec::new());
     Orchestration::def().encode_changes(std::slice::from_ref(&change), &mut logged);

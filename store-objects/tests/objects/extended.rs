@@ -13,8 +13,8 @@ use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 use store_core::internal::payload;
 use store_core::{
-    BaseOf, Checked, Event, Kind, Meta, Object, Read as _, RuleError, Rules, Schema,
-    StateView, Store, StoreOptions, Watch, WriteError, WriteTx, check_backup, schema,
+    BaseOf, Checked, Event, Kind, Meta, Object, Read as _, RuleError, Rules, Schema, StateView,
+    Store, StoreOptions, Watch, WriteError, WriteTx, check_backup, schema,
 };
 use store_objects::wire::{Extension, Node, Resource, Service};
 use store_objects::{FoldedName, Id, Orchestration, RuleViolation, service};
@@ -188,7 +188,10 @@ fn recorded_data_of_an_extension_is_read_and_written_unchanged() {
     let report = check_backup::<Twelve>(&state[..], None).unwrap();
     assert_eq!(report.digest, store.view().digest());
     for error in [
-        Eleven::def().decode_changes(&entry).unwrap_err().to_string(),
+        Eleven::def()
+            .decode_changes(&entry)
+            .unwrap_err()
+            .to_string(),
         check_backup::<Eleven>(&state[..], None)
             .unwrap_err()
             .to_string(),

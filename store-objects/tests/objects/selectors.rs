@@ -3,6 +3,7 @@
 use crate::support::*;
 use store_core::Read as _;
 use store_core::{Query, Watch};
+use store_objects::StoreObject;
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Annotated, Id, Label, node, service, task};
 
@@ -109,7 +110,10 @@ fn a_watch_by_label_receives_matching_objects() {
     create(&store, [labelled::<Service>("b", &[("tier", "web")])]);
     let batch = watch.recv().unwrap();
     assert_eq!(batch.version(), store.view().version());
-    assert_eq!(StoreObject::of(batch.events()[0].object()).unwrap().id(), "b");
+    assert_eq!(
+        StoreObject::of(batch.events()[0].object()).unwrap().id(),
+        "b"
+    );
     // An update after which the object no longer matches is an event, too.
     change::<Service>(&store, "b", |service| {
         service.annotations_mut().labels.clear();

@@ -4,7 +4,7 @@ use crate::support::*;
 use proptest::prelude::*;
 use prost::Message as _;
 use store_core::Encoding;
-use store_core::{Event, Object, Schema};
+use store_core::{Event, Schema};
 use store_objects::wire::{
     Certificate, ContainerSpec, Network, NetworkAttachment, Node, Service, ServiceSpec, Shared,
     Task, TaskSpec, task_spec::Runtime,

@@ -279,7 +279,9 @@ fn watches_resume_among_transactions_of_two_kinds() {
     let seen = |events: &mut store_core::Subscription<Orchestration>| {
         let mut seen = Vec::new();
         while let Ok(batch) = events.try_recv() {
-            let ids = batch.iter().map(|event| StoreObject::of(event.object()).unwrap().id().to_owned());
+            let ids = batch
+                .iter()
+                .map(|event| StoreObject::of(event.object()).unwrap().id().to_owned());
             seen.push((batch.version().get(), ids.collect::<Vec<_>>().join(" ")));
         }
         seen

@@ -14,7 +14,11 @@ mod entries;
 #[path = "../btree/node.rs"]
 mod node;
 #[path = "../safe_memory.rs"]
-#[expect(dead_code, reason = "the tree uses only part of the twin")]
+#[expect(
+    dead_code,
+    unused_imports,
+    reason = "the tree uses only part of the twin"
+)]
 mod safe_memory;
 #[path = "../btree/tree.rs"]
 #[expect(dead_code, reason = "as above")]

@@ -4,7 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use store_core::plumbing::{Indexes, PrefixKey};
-use store_core::{DecodeError, Index, Key, KeyBuf, Meta, Object, Schema, Version, schema};
+use store_core::{
+    DecodeError, Encoding, Index, Key, KeyBuf, Meta, Object, Schema, Version, schema,
+};
 
 /// A key of any bytes; they are shared, since a model is often copied.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,6 +102,9 @@ impl Object for Thing {
     fn indexes(list: &mut Indexes<Self>) {
         list.add(BY_NAME).add(BY_TAG);
     }
+}
+
+impl Encoding for Thing {
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend(self.meta.version.get().to_le_bytes());
         for field in [&self.id, &self.name].into_iter().chain(&self.tags) {
@@ -107,6 +112,7 @@ impl Object for Thing {
             out.extend_from_slice(&field.0);
         }
     }
+
     fn decode(mut bytes: &[u8]) -> Result<Self, DecodeError> {
         let meta = decode_meta(&mut bytes)?;
         let mut field = || -> Result<Name, DecodeError> {
@@ -145,11 +151,15 @@ impl Object for Counter {
     fn indexes(list: &mut Indexes<Self>) {
         list.add(BY_OWNER);
     }
+}
+
+impl Encoding for Counter {
     fn encode(&self, out: &mut Vec<u8>) {
         out.extend(self.meta.version.get().to_le_bytes());
         out.extend(self.id.to_le_bytes());
         out.extend_from_slice(&self.owner.0);
     }
+
     fn decode(mut bytes: &[u8]) -> Result<Self, DecodeError> {
         Ok(Self {
             meta: decode_meta(&mut bytes)?,

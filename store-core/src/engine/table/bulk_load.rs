@@ -31,6 +31,8 @@ impl<O: Object> Table<O> {
     /// #     fn meta(&self) -> store_core::Meta { store_core::Meta::default() }
     /// #     fn set_meta(&mut self, _: store_core::Meta) {}
     /// #     fn indexes(_: &mut store_core::plumbing::Indexes<Self>) {}
+    /// # }
+    /// # impl store_core::Encoding for Host {
     /// #     fn encode(&self, _: &mut Vec<u8>) {}
     /// #     fn decode(_: &[u8]) -> Result<Self, store_core::DecodeError> { Err("not stored".into()) }
     /// # }

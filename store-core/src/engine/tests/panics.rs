@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use proposer::DecodeError;
 
-use crate::object::encoding::Encoding;
 use crate::engine::Table;
 use crate::object::Object;
+use crate::object::encoding::Encoding;
 use crate::object::index::{Index, Indexes};
 use crate::object::meta::Meta;
 use crate::object::query::Query;

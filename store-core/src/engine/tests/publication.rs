@@ -11,9 +11,9 @@ use loom::sync::Mutex;
 use loom::thread;
 use proposer::DecodeError;
 
-use crate::object::encoding::Encoding;
 use crate::engine::Table;
 use crate::object::Object;
+use crate::object::encoding::Encoding;
 use crate::object::index::Indexes;
 use crate::object::meta::Meta;
 use crate::object::query::Query;

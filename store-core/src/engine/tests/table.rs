@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use proposer::DecodeError;
 use proptest::prelude::*;
 
-use crate::object::encoding::Encoding;
 use crate::engine::Table;
 use crate::object::Object;
+use crate::object::encoding::Encoding;
 use crate::object::error::CreateError;
 use crate::object::index::{Index, Indexes};
 use crate::object::meta::Meta;

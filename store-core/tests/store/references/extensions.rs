@@ -30,11 +30,10 @@ fn a_cascade_reaches_all_extensions_and_its_changes_keep_their_order() {
         let store = store_of![host("a"), machine(1, "a"), alarm(1, Some("a"), Some(1))];
         let write = |tx: &mut WriteTx<'_, Hardware>| {
             tx.create(host("b")).unwrap();
-            let before = tx.bytes();
             tx.delete::<Host>("a").unwrap();
-            assert_eq!(tx.changes().len(), 2);
-            let own = payload(tx.changes()[1..].to_vec());
-            assert!(tx.bytes() - before > own.encoded_len());
+            // The code for the base also sees the deletions in other tables.
+            assert_eq!(tx.changes().len(), 4);
+            assert_eq!(tx.bytes(), payload(tx.changes().to_vec()).encoded_len());
             tx.create(host("a"))
         };
         let done = outcome(&store, |tx| {

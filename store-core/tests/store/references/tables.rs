@@ -8,8 +8,8 @@ use proposer::{Loopback, Payload as _};
 use serde::{Deserialize, Serialize};
 use store_core::internal::payload;
 use store_core::plumbing::{Indexes, References};
-use store_core::{Encoding, 
-    Change, Checked, DecodeError, Event, Index, Kind, Meta, Object, Read as _,
+use store_core::{
+    Change, Checked, DecodeError, Encoding, Event, Index, Kind, Meta, Object, Read as _,
     ReferenceError, RuleError, Rules, StateView, Store, StoreOptions, TransactionError, Version,
     WriteError, WriteTx, schema,
 };

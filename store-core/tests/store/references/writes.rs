@@ -4,8 +4,9 @@ use std::assert_matches;
 
 use proposer::{Loopback, StartError};
 use store_core::plumbing::References;
-use store_core::{Encoding, 
-    DecodeError, Index, Meta, Object, Read as _, ReferenceError, Store, WriteError, schema,
+use store_core::{
+    DecodeError, Encoding, Index, Meta, Object, Read as _, ReferenceError, Store, WriteError,
+    schema,
 };
 
 use super::tables::*;

@@ -6,7 +6,7 @@ use proposer::{Loopback, LoopbackOptions, Proposer};
 use proposer_journal::{Journal, JournalOptions};
 use store_core::{Store, StoreOptions, Watch};
 
-use crate::reports::row::{Rows, delete, row};
+use crate::reports::row::{delete, row};
 
 /// cilium/statedb#182: deleted objects stayed in memory for ever.
 #[test]

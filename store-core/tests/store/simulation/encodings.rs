@@ -63,7 +63,10 @@ fn run(seed: u64) {
                     incarnation: Incarnation::default(),
                     version: change.version,
                 };
-                let (epoch, payload) = (change.epoch, sent(&short.unwrap_or(change.payload)));
+                let (epoch, payload) = (
+                    change.epoch,
+                    sent(&*short.unwrap_or(change.payload), &*manual.replica()),
+                );
                 let applied = manual.replica().apply(Proposal { id, epoch, payload });
                 assert_eq!(applied, Applied::Accepted);
             }

@@ -3,11 +3,11 @@
 use proposer::{Epoch, Version};
 use store_core::{Event, Snapshot};
 
-use crate::support::{Worker, any, changes_in};
 use crate::simulation::log::Log;
 use crate::simulation::report::Report;
 use crate::simulation::state::{Scope, State};
-use crate::support::{AnyObject, Runner};
+use crate::support::Runner;
+use crate::support::{Worker, changes_in, typed};
 
 /// The accepted transactions, in order.
 pub(crate) struct History {
@@ -79,7 +79,7 @@ impl History {
             let mut events = changes_in(&*proposal.payload);
             for event in &mut events {
                 if let Event::Updated { old, new } = event {
-                    *old = state.get(&any(new)).cloned().map(Into::into);
+                    *old = state.get(&typed(new)).cloned().map(Into::into);
                 }
                 let unknown = matches!(event, Event::Updated { old: None, .. });
                 let followed = state.follow(event, Scope::Everything);

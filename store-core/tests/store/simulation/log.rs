@@ -10,13 +10,14 @@
 use std::collections::VecDeque;
 use std::iter;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
 
 use proposer::testing::Random;
-use proposer::{Applied, LogPosition, Payload as _, Proposal, ProposalId, Replica, Term, Version};
+use proposer::{Applied, LogPosition, Proposal, ProposalId, Replica, Term, Version};
 
 use crate::simulation::report::Report;
 use crate::support::Runner;
+use crate::support::manual::empty_replica;
 
 type Driven = Arc<dyn Replica>;
 
@@ -428,9 +429,9 @@ impl State {
 
     /// Encodes and decodes a proposal, as other members would receive it, and appends it.
     pub(crate) fn push(&mut self, mut proposal: Proposal) {
-        let mut bytes = Vec::new();
-        proposal.payload.encode(&mut bytes);
-        proposal.payload = Payload::decode(&bytes).expect("a proposal survives encoding");
+        static DECODER: LazyLock<Driven> = LazyLock::new(empty_replica::<Runner>);
+        let decoded = DECODER.decode(&proposal.payload.to_vec());
+        proposal.payload = decoded.expect("a proposal survives encoding");
         let accepted = self.position.is_continued_by(proposal.id);
         if accepted {
             self.position = LogPosition::of(&proposal);

@@ -47,7 +47,9 @@ impl MemberStore {
         move |event| {
             let written = match event {
                 Event::Deleted(_) => Version::ZERO,
-                Event::Created(object) | Event::Updated { new: object, .. } => object.meta().version,
+                Event::Created(object) | Event::Updated { new: object, .. } => {
+                    object.meta().version
+                }
             };
             if member.version().is_some_and(|version| version < written) {
                 report.note(format!(

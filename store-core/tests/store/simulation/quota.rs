@@ -43,7 +43,10 @@ fn bytes<O: Kind<Runner> + Clone>(state: &impl Read<Schema = Runner>, meta: Opti
     for object in state.find(Query::<O>::all()) {
         let mut object = O::clone(object);
         object.set_meta(meta.unwrap_or(object.meta()));
-        Runner::def().encode_changes(&[Event::Created(DynObject::new::<Runner, O>(object.into()))], &mut encoded);
+        Runner::def().encode_changes(
+            &[Event::Created(DynObject::new::<Runner, O>(object.into()))],
+            &mut encoded,
+        );
     }
     encoded.len() as u64
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use proposer::Version;
-use store_core::{Event, NoBatch, Schema as _, Subscription, WatchEnd};
+use store_core::{Event, NoBatch, Subscription, WatchEnd};
 
 use crate::simulation::history::History;
 use crate::simulation::member_store::SimStore;

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use store_core::{DynObject, Event, Query, Read};
 
-use crate::support::{AnyObject, Job, Runner, Worker, any};
+use crate::support::{AnyObject, Job, Runner, Worker, typed};
 
 /// Every object, by table and key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -47,7 +47,7 @@ impl Scope {
     /// Whether the object of an event is in the scope, before or after the change.
     pub(crate) fn sees(self, event: &Event) -> bool {
         let mut objects = event.old().into_iter().chain([event.object()]);
-        objects.any(|object| self.holds(&any(object)))
+        objects.any(|object| self.holds(&typed(object)))
     }
 }
 
@@ -93,13 +93,13 @@ impl State {
     /// # Errors
     /// If the event does not match the state.
     pub(crate) fn follow(&mut self, event: &Event, scope: Scope) -> Result<(), String> {
-        let object = &any(event.object());
+        let object = &typed(event.object());
         let key = key_of(object);
         let known = self.0.get(&key).map(|item| &item.text);
         let within = |object: &DynObject| {
-let object = any(object);
-scope.holds(&object).then(|| Item::from(&object).text)
-};
+            let object = typed(object);
+            scope.holds(&object).then(|| Item::from(&object).text)
+        };
         let before = match event {
             Event::Created(_) => Some(None),
             Event::Updated { old, .. } => old.as_ref().map(within),

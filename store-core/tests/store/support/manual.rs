@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use proposer::{
-    AbortReason, Accepted, Applied, Caller, Change, Cluster, DecodeError, HistoryError, Key, Limits, LogHealth,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, HistoryError, Key, Limits, LogHealth,
     Outcome, Proposal, Proposer, Rejected, Replica, StartError, Term, Version,
 };
 use store_core::{Schema, Store};
@@ -172,16 +172,9 @@ impl Proposer for Manual {
     }
 }
 
-/// Returns the formats that a member with this schema announces.
-pub fn formats<S: Schema>() -> Vec<u8> {
+/// Returns the replica of an empty store, for what depends only on the schema.
+pub fn empty_replica<S: Schema>() -> Arc<dyn Replica> {
     let log = Manual::new();
     let _store = Store::<S>::new(log.clone()).unwrap();
-    log.replica().formats()
-}
-
-/// Checks that a member with this schema reads these formats.
-pub fn check_formats<S: Schema>(formats: &[u8]) -> Result<(), DecodeError> {
-    let log = Manual::new();
-    let _store = Store::<S>::new(log.clone()).unwrap();
-    log.replica().check_formats(formats)
+    log.replica()
 }

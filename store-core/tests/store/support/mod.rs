@@ -17,9 +17,9 @@ use std::time::{Duration, SystemTime};
 
 use proposer::{Loopback, Payload};
 use store_core::plumbing::Indexes;
-use store_core::{DynObject, Encoding, Event, 
-    Checked, CreateError, DecodeError, Index, Meta, Object, RuleError, Rules, Schema, StateView,
-    Store, StoreOptions, Version, schema,
+use store_core::{
+    Checked, CreateError, DecodeError, DynObject, Encoding, Event, Index, Meta, Object, RuleError,
+    Rules, Schema, StateView, Store, StoreOptions, Version, schema,
 };
 
 /// How long to wait for something that must happen: far longer than anything takes on a slow machine.
@@ -69,7 +69,7 @@ impl Schema for Runner {
 }
 
 /// Returns the object of an event in a form on which a test can match.
-pub fn any(object: &DynObject) -> AnyObject {
+pub fn typed(object: &DynObject) -> AnyObject {
     object.to_any::<Runner>().expect("it is of this schema")
 }
 

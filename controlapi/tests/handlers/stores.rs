@@ -9,7 +9,7 @@ use controlapi_authority::new_root;
 use proposer::testing::Minimal;
 use proposer::{Follower, Proposer};
 use serde_json::{from_value, json};
-use store_core::{Query, Read as _, Schema as _, Store, StoreOptions, Subscription};
+use store_core::{Event, Query, Read as _, Store, StoreOptions, Subscription};
 use store_objects::Orchestration;
 use store_objects::wire::Cluster;
 

@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use store_core::{Meta, Object, Read as _, Schema, Store, WriteTx, schema};
+use store_core::{Encoding as _, Meta, Object, Read as _, Schema, Store, WriteTx, schema};
 use store_service::{Commands, ExecuteError, Receipt, Refusal, TypedCommand};
 use uuid::Uuid;
 

@@ -3,7 +3,7 @@
 use std::assert_matches;
 
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object as _, Read as _, Store, WriteError, WriteTx, schema};
+use store_core::{Encoding as _, Meta, Read as _, Store, WriteError, WriteTx, schema};
 use store_service::*;
 
 use crate::forwarding::following;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use store_core::{Object as _, Read as _, Store, WriteTx};
+use store_core::{Encoding as _, Read as _, Store, WriteTx};
 use store_service::{CommandError, Commands, ExecuteError, Receipt, TypedCommand};
 
 use crate::forwarding::following;

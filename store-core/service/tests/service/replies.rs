@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 
 use proposer::Loopback;
 use serde::{Deserialize, Serialize};
-use store_core::{Kind, Meta, Object, Read as _, Store, WriteTx, schema};
+use store_core::{Encoding as _, Kind, Meta, Object, Read as _, Store, WriteTx, schema};
 use store_service::{CommandError, Commands, ExecuteError, Receipt, Refusal, TypedCommand};
 
 use crate::forwarding::following;

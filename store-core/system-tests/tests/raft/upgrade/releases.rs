@@ -4,8 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 use store_core::{
-    Checked, DecodeError, Meta, Object, Read as _, RuleError, Rules, Schema, StateView, Stowed,
-    WriteError, WriteTx, messagepack, schema,
+    Checked, DecodeError, Encoding, Meta, Object, Read as _, RuleError, Rules, Schema, StateView,
+    Stowed, WriteError, WriteTx, messagepack, schema,
 };
 
 use super::rig::Release;
@@ -202,7 +202,6 @@ pub(crate) struct Careless {
 impl Object for Careless {
     type Key = str;
     const TABLE: &'static str = "job";
-    const ENCODING_IS_EXACT: bool = true;
 
     fn key(&self) -> &str {
         &self.id
@@ -215,6 +214,10 @@ impl Object for Careless {
     fn set_meta(&mut self, meta: Meta) {
         self.meta = meta;
     }
+}
+
+impl Encoding for Careless {
+    const ENCODING_IS_EXACT: bool = true;
 
     fn encode(&self, out: &mut Vec<u8>) {
         messagepack::encode(self, out);

@@ -37,11 +37,17 @@ fn create<O: Kind<Orchestration> + Object<Key = Id<O>> + Clone>(store: &Local, o
 fn received(subscription: &mut Subscription<Orchestration>) -> Vec<(WatchActionKind, String)> {
     let mut all = Vec::new();
     while let Ok(batch) = subscription.try_recv() {
-        all.extend(
-            batch
-                .iter()
-                .map(|event| (action(event), event.object().id().to_owned())),
-        );
+        all.extend(batch.iter().map(|event| {
+            (
+                action(event),
+                event
+                    .object()
+                    .to_any::<Orchestration>()
+                    .unwrap()
+                    .id()
+                    .to_owned(),
+            )
+        }));
     }
     all
 }

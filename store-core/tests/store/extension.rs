@@ -2,11 +2,14 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use proposer::Loopback;
+use proposer::{Loopback, Payload as _};
 use serde::{Deserialize, Serialize};
-use store_core::{BaseOf, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema};
+use store_core::internal::payload;
+use store_core::{
+    BaseOf, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema,
+};
 
-use crate::support::manual::empty_replica;
+use crate::support::manual::{check_formats, formats};
 
 macro_rules! tables {
     ($($(#[$option:meta])* $table:ident),+) => {$(
@@ -55,19 +58,15 @@ fn written<S: Schema>(
     let store = Store::<S>::new(Loopback::new()).unwrap();
     let changes = store.update(|tx| write(tx).map(|()| tx.changes().to_vec()));
     let (mut entry, mut saved) = (Vec::new(), Vec::new());
-    S::def().encode_changes(&changes.unwrap().value, &mut entry);
+    payload(changes.unwrap().value).encode(&mut entry);
     store.save(&mut saved).unwrap();
     (entry, saved)
 }
 
 /// Returns the tables of the changes in their order, and the number of saved objects.
 fn read<S: Schema>((entry, saved): &(Vec<u8>, Vec<u8>)) -> (Vec<&'static str>, usize) {
-    use store_core::plumbing::AnyObject as _;
     let changes = S::def().decode_changes(entry).unwrap();
-    let tables = changes.iter().map(|change| change.object().ordinal());
-    let tables = tables
-        .map(|ordinal| S::def().kinds()[ordinal].table())
-        .collect();
+    let tables = changes.iter().map(|change| change.object().table()).collect();
     let report = store_core::check_backup::<S>(&saved[..], None).unwrap();
     (tables, report.objects())
 }
@@ -96,12 +95,8 @@ fn an_extension_and_a_list_of_the_same_tables_read_each_other() {
 
 #[test]
 fn members_compare_all_tables_and_accept_those_that_a_base_has_retired() {
-    empty_replica::<Mine>()
-        .check_formats(&empty_replica::<Flat>().formats())
-        .unwrap();
-    let error = empty_replica::<Base>()
-        .check_formats(&empty_replica::<Mine>().formats())
-        .unwrap_err();
+    check_formats::<Mine>(&formats::<Flat>()).unwrap();
+    let error = check_formats::<Base>(&formats::<Mine>()).unwrap_err();
     assert_eq!(error.to_string(), "table `rack` is unknown");
 }
 
@@ -163,9 +158,9 @@ fn code_for_the_base_is_a_part_of_the_transaction_even_if_it_panics() {
         tx.create(Rack::from(2))?;
         assert_eq!(
             tx.bytes(),
-            store_core::internal::payload(tx.changes().to_vec()).encoded_len()
+            payload(tx.changes().to_vec()).encoded_len()
         );
-        let of_base = tx.changes().iter().map(|it| Base::event(it).is_some());
+        let of_base = tx.changes().iter().map(|it| it.object().to_any::<Base>().is_some());
         Ok::<_, CreateError>(of_base.collect::<Vec<_>>())
     });
     assert_eq!(committed.unwrap().value, [false, true, false]);

@@ -6,10 +6,13 @@ use std::sync::Arc;
 
 use proposer::{
     AbortReason, Accepted, Applied, Caller, Change, Cluster, Follower, HistoryError, Key, Limits,
-    LogHealth, Loopback, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Version,
+    LogHealth, Loopback, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica,
+    StartError, Version,
 };
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
+use store_core::DynObject;
+use store_core::internal::payload;
 use store_core::{Event, Kind, Meta, Object, Read as _, Store, Watch, schema};
 
 use crate::support::manual::Manual;
@@ -266,7 +269,7 @@ fn a_large_restore_logs_tombstones_and_watches_get_the_whole_objects() {
     assert_eq!(applied, Applied::Accepted);
     for mut watch in watches {
         let batch = watch.recv().unwrap();
-        let objects = batch.iter().filter_map(|it| Note::unwrap(it.object()));
+        let objects = batch.iter().filter_map(|it| it.object().of::<Note>());
         let sizes: Vec<_> = objects.map(|note| note.text.len()).collect();
         assert_eq!(sizes, [TEXT_BYTES; 20]);
     }
@@ -292,10 +295,6 @@ fn a_tombstone_that_cannot_be_decoded_is_not_logged_even_for_an_exact_table() {
     schema! { struct Notes { Note } }
 
     let (id, meta, text) = (1, Meta::default(), "x".repeat(100));
-    let deletion = Event::<Notes>::Deleted(Kind::<Notes>::wrap(Arc::new(Note { id, meta, text })));
-    assert!(
-        store_core::internal::payload(vec![deletion])
-            .shortened()
-            .is_none()
-    );
+    let deletion = Event::Deleted(DynObject::new::<Notes, _>(Arc::new(Note { id, meta, text })));
+    assert!(payload(vec![deletion]).shortened().is_none());
 }

@@ -13,7 +13,10 @@ use proposer::{
     AbortReason, Applied, DropOutcome, Faulty, Incarnation, Loopback, Peer, Plan, Proposal,
     ProposalId, Term,
 };
-use store_core::{CreateError, Event, Pending, Query, Read, Store, TransactionError, Version};
+use store_core::internal::payload;
+use store_core::{
+    CreateError, Event, Pending, Query, Read, Store, TransactionError, Version,
+};
 
 fn manual() -> (Store<Runner>, Manual) {
     let log = Manual::new();
@@ -201,7 +204,7 @@ fn a_transaction_of_another_leader_aborts_those_in_flight() {
     let foreign = Proposal {
         id,
         epoch: log.proposals()[0].epoch,
-        payload: store_core::internal::payload(vec![created("theirs")]),
+        payload: payload(vec![created("theirs")]),
     };
     assert_eq!(log.replica().apply(foreign.clone()), Applied::Accepted);
     assert_eq!(ids(store.view().find(Query::all())), ["theirs"]);
@@ -232,7 +235,7 @@ fn a_transaction_of_an_earlier_leader_is_skipped() {
             version: Version::new(version),
         },
         epoch: store.view().epoch(),
-        payload: store_core::internal::payload(vec![created(name)]),
+        payload: payload(vec![created(name)]),
     };
     assert_eq!(log.replica().apply(entry(5, 1, "a")), Applied::Accepted);
     assert_eq!(log.replica().apply(entry(4, 2, "b")), Applied::Skipped);
@@ -289,7 +292,7 @@ fn a_transaction_that_a_table_rejects_means_divergence_and_changes_nothing() {
             version: Version::new(1),
         },
         epoch: store.view().epoch(),
-        payload: store_core::internal::payload(vec![created("a"), created("a")]),
+        payload: payload(vec![created("a"), created("a")]),
     };
     let Applied::Diverged(what) = log.replica().apply(entry) else {
         panic!("it must be rejected")
@@ -350,7 +353,7 @@ fn a_leader_and_a_follower_have_equal_digests() {
             incarnation: Incarnation::ZERO,
             version: Version::new(version),
         };
-        let payload = store_core::internal::payload(batch.iter().cloned().collect());
+        let payload = payload(batch.events().to_vec());
         assert_eq!(
             log.replica().apply(Proposal {
                 id,
@@ -422,7 +425,7 @@ fn concurrent_writers_and_readers() {
 }
 
 fn created(id: &str) -> Event {
-    Event::Created(AnyObject::Job(Arc::new(job(id))))
+    Event::Created(AnyObject::Job(Arc::new(job(id))).into())
 }
 
 /// Regression: a closure that outlasted two elections was committed in the later term, although it had checked the earlier one.

@@ -7,13 +7,14 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::{Change, Follower, Loopback, StartError};
+use proposer::{Change, Follower, Loopback, Payload as _, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
+use store_core::internal::payload;
 use store_core::{
-    BaseOf, Checked, Event, Kind, Meta, Object, Read as _, RuleError, Rules, Schema, StateView,
-    Store, StoreOptions, Watch, WriteError, WriteTx, check_backup, schema,
+    BaseOf, Checked, Event, Kind, Meta, Object, Read as _, RuleError, Rules, Schema,
+    StateView, Store, StoreOptions, Watch, WriteError, WriteTx, check_backup, schema,
 };
 use store_objects::wire::{Extension, Node, Resource, Service};
 use store_objects::{FoldedName, Id, Orchestration, RuleViolation, service};
@@ -83,7 +84,7 @@ fn entry<S: Schema>(
 ) -> Vec<u8> {
     let changes = store.update(|tx| write(tx).map(|()| tx.changes().to_vec()));
     let mut entry = Vec::new();
-    store_core::internal::payload(changes.unwrap().value).encode(&mut entry);
+    payload(changes.unwrap().value).encode(&mut entry);
     entry
 }
 
@@ -187,10 +188,7 @@ fn recorded_data_of_an_extension_is_read_and_written_unchanged() {
     let report = check_backup::<Twelve>(&state[..], None).unwrap();
     assert_eq!(report.digest, store.view().digest());
     for error in [
-        Eleven::def()
-            .decode_changes(&entry)
-            .unwrap_err()
-            .to_string(),
+        Eleven::def().decode_changes(&entry).unwrap_err().to_string(),
         check_backup::<Eleven>(&state[..], None)
             .unwrap_err()
             .to_string(),
@@ -245,7 +243,7 @@ proptest! {
             if changes.is_empty() {
                 continue;
             }
-            store_core::internal::payload(changes.clone()).encode(&mut entry);
+            payload(changes.clone()).encode(&mut entry);
             prop_assert_eq!(entry.len(), bytes);
             log.apply(&Change { version: done.version, epoch: live.view().epoch(), payload: entry }).unwrap();
             let received: Vec<Event> = watch.recv().unwrap().iter().cloned().collect();

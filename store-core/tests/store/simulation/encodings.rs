@@ -63,10 +63,7 @@ fn run(seed: u64) {
                     incarnation: Incarnation::default(),
                     version: change.version,
                 };
-                let (epoch, payload) = (
-                    change.epoch,
-                    sent(&*short.unwrap_or(change.payload), &*manual.replica()),
-                );
+                let (epoch, payload) = (change.epoch, sent(&short.unwrap_or(change.payload)));
                 let applied = manual.replica().apply(Proposal { id, epoch, payload });
                 assert_eq!(applied, Applied::Accepted);
             }
@@ -83,10 +80,10 @@ fn open(dir: &Path) -> (Log, Store<Tables>) {
 }
 
 /// Returns the changes as they arrive at another replica.
-fn sent(payload: &dyn Payload, receiver: &dyn Replica) -> Arc<dyn Payload> {
-    let bytes = payload.to_vec();
-    assert_eq!(bytes.len(), payload.encoded_len());
-    receiver.decode(&bytes).unwrap()
+fn sent(changes: &dyn Payload, to: &dyn Replica) -> Arc<dyn Payload> {
+    let bytes = changes.to_vec();
+    assert_eq!(bytes.len(), changes.encoded_len());
+    to.decode(&bytes).unwrap()
 }
 
 /// Returns the jobs in the order of their index, and the notes.

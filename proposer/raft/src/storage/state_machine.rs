@@ -2,6 +2,7 @@
 
 use std::io;
 use std::mem::take;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, Snapshot};
 use proposer::{RestoreError, Term};
+use proposer_journal::internal::panicked;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
@@ -294,7 +296,13 @@ impl RaftSnapshotBuilder<Types> for Saver {
             let (driver, states) = (Arc::clone(&self.driver), Arc::clone(&self.states));
             let description = Arc::clone(&description);
             let work = move || {
-                let save = |out: &mut dyn io::Write| driver.replica.save(out).map(drop);
+                let save = |out: &mut dyn io::Write| {
+                    // The program's encoder may panic. That fails the checkpoint, but must not stop the member.
+                    match catch_unwind(AssertUnwindSafe(|| driver.replica.save(out))) {
+                        Ok(saved) => saved.map(drop),
+                        Err(panic) => Err(io::Error::other(panicked(&*panic))),
+                    }
+                };
                 states.save(last_index, &description, save)
             };
             let saved = blocking(work).await?;

@@ -1,4 +1,4 @@
-//! The stores that the tests run on. Their log has only the required methods of a proposer, and their clock is an hour ahead.
+//! The stores that the tests run on. Their log reports no more than every log must, and their clock is an hour ahead.
 
 use std::iter;
 use std::sync::Arc;

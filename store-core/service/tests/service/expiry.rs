@@ -68,7 +68,7 @@ struct World {
     clock: TestClock,
     clock_reads: Arc<AtomicUsize>,
     log: Arc<Faulty<Box<dyn Proposer>>>,
-    /// `None` if the log has only the required methods.
+    /// `None` if the log is `Minimal`.
     member: Option<Arc<Member>>,
     store: Store<Sessions>,
     terms: u64,

@@ -1,4 +1,4 @@
-//! Commands, reconcilers and the leader's work on proposers that have only the required methods.
+//! Commands, reconcilers and the leader's work on proposers that report no more than every log must.
 
 use std::assert_matches;
 use std::sync::{Arc, Mutex};

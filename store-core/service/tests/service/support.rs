@@ -82,7 +82,7 @@ impl TypedCommand for Increment {
 /// A small limit that still has room for the largest reply.
 pub(crate) const LOG_BYTES_MAX: usize = 100_000;
 
-/// Returns a store whose log has only the required methods.
+/// Returns a store whose log reports no more than every log must.
 pub(crate) fn store() -> Store<Tables> {
     open(Minimal::new(LOG_BYTES_MAX))
 }

@@ -501,15 +501,14 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "objects are written without being read back",
         file: "store-core/src/schema/read_back.rs",
-        original: "if kind.is_exact {",
-        replacement: "if BUG || kind.is_exact {",
+        original: "if !kind.is_exact || !found.fragile.is_none() {",
+        replacement: "if !BUG && !kind.is_exact || !found.fragile.is_none() {",
     },
     Edit {
         what: "the writer keeps the object that it was given",
         file: "store-core/src/schema/read_back.rs",
-        original: "        settle(change, measured)",
-        replacement: "        if BUG { return settle(&mut change.clone(), measured); }
-        settle(change, measured)",
+        original: "settle(object, bytes, found)?;",
+        replacement: "if BUG { settle(&mut object.clone(), bytes, found)?; } else { settle(object, bytes, found)?; }",
     },
     Edit {
         what: "transactions after an aborted one are not aborted",
@@ -526,8 +525,8 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "readers see uncommitted data",
         file: "store-core/src/commit/store_state.rs",
-        original: "Snapshot::new(self.committed.load())",
-        replacement: "if BUG { return Snapshot::new(self.pipeline().begin().root); } Snapshot::new(self.committed.load())",
+        original: "AnySnapshot::new(self.committed.load())",
+        replacement: "if BUG { return AnySnapshot::new(self.pipeline().begin().root); } AnySnapshot::new(self.committed.load())",
     },
     Edit {
         what: "a proposal that does not continue the sequence is accepted",
@@ -561,7 +560,7 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a commit does not find the watches of a key that an object has lost",
-        file: "store-core/src/schema/kind.rs",
+        file: "store-core/src/schema/kind_def.rs",
         original: "if !old_keys.is_same(keys) {",
         replacement: "if !BUG && !old_keys.is_same(keys) {",
     },
@@ -573,7 +572,7 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     },
     Edit {
         what: "a watch drops an update of which it cannot tell whether it matches",
-        file: "store-core/src/watch/mod.rs",
+        file: "store-core/src/watch/any_watch.rs",
         original: "Match::Unknown => Some(Err(CannotTell)),",
         replacement: "Match::Unknown => (!BUG).then_some(Err(CannotTell)),",
     },

@@ -1,6 +1,6 @@
 //! A cluster in virtual time: a store, the control loops, and workers that obey.
 //!
-//! The store's log has only the required methods of a proposer, and a small limit.
+//! The store's log reports no more than every log must, and has a small limit.
 
 #![allow(
     dead_code,

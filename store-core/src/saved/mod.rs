@@ -60,12 +60,7 @@ pub(crate) fn save(
 
     let are_checked = unchecked.has_none_at(position.version);
     let write = |object: &DynObject, frame: &mut Vec<u8>| {
-        if are_checked {
-            Record::of(object, |record| record.write(frame));
-        } else {
-            read_back::write_record(object, frame)?;
-        }
-        Ok(true)
+        read_back::write_record(object, are_checked, frame).map(|()| true)
     };
     let originals = originals_to_save(tables);
     let original = |object: &DynObject| originals.get(object.ordinal(), || object.key());
@@ -106,7 +101,7 @@ fn originals_to_save(tables: &Tables) -> Originals {
             return false;
         }
         let object = read_back::decode(Record::of_original(kind, first));
-        object.is_ok_and(|object| read_back::write_record(&object, &mut Vec::new()).is_ok())
+        object.is_ok_and(|object| read_back::write_record(&object, false, &mut Vec::new()).is_ok())
     });
     originals
 }

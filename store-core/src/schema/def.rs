@@ -5,7 +5,7 @@
 use proposer::DecodeError;
 
 use crate::schema::Schema;
-use crate::schema::framing::Framing;
+use crate::schema::framing::{self, Framing};
 use crate::schema::kind_def::KindDef;
 use crate::schema::links::Links;
 
@@ -77,7 +77,8 @@ impl SchemaDef {
         links.expect("the store has checked its schema").as_ref()
     }
 
-    /// Checks that the names of tables, and of the indexes of each table, are unique and valid, and that each reference has its target.
+    /// Checks that the names of tables, and of the indexes of each table, are unique and valid, that each reference has its target, and
+    /// that the framing works.
     pub(crate) fn check(&self) -> Result<(), String> {
         for (place, kind) in self.kinds.iter().enumerate() {
             let table = kind.table();
@@ -101,6 +102,9 @@ impl SchemaDef {
                 ));
             }
             (kind.check_indexes)()?;
+            if let Some(framing) = kind.framing {
+                framing::check(framing, table)?;
+            }
         }
         self.links.as_ref().map(drop).map_err(String::clone)
     }

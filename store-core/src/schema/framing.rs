@@ -32,6 +32,8 @@ pub struct Framed<'a> {
 /// - Reading accepts any bytes without panicking.
 /// - No frame has `0xff` as its first or second byte, followed by the length and the name of a table. That is the store's own frame, which
 ///   the tables of an extension have.
+///
+/// A store does not open if a few samples of text break the first rule, or have another size than [`Framing::change_len`] says.
 pub trait Framing: Sync {
     /// Returns the number of bytes that [`Framing::write_change`] appends for a body of this size.
     fn change_len(&self, table: &str, body_len: usize) -> usize;
@@ -56,4 +58,37 @@ pub trait Framing: Sync {
     /// # Errors
     /// If the input does not begin with an object.
     fn read_record<'a>(&self, input: &mut &'a [u8]) -> Result<Framed<'a>, DecodeError>;
+}
+
+/// Tries a framing before the store trusts its log and its checkpoints to it.
+pub(super) fn check(framing: &dyn Framing, table: &str) -> Result<(), String> {
+    // Their lengths take one, two and three bytes as varints.
+    for len in [1, 1 << 7, 1 << 14] {
+        let body = &vec![b'x'; len];
+        try_frames(framing, Framed { table, body }).map_err(|cause| {
+            format!("its framing fails for table `{table}` and a body of length {len}: {cause}")
+        })?;
+    }
+    Ok(())
+}
+
+fn try_frames(framing: &dyn Framing, object: Framed<'_>) -> Result<(), DecodeError> {
+    for action in [Action::Create, Action::Update, Action::Delete] {
+        let mut bytes = Vec::new();
+        framing.write_change(action, object, &mut bytes);
+        if bytes.len() != framing.change_len(object.table, object.body.len()) {
+            return Err("`change_len` is not the size that `write_change` appends".into());
+        }
+        let mut rest = bytes.as_slice();
+        if framing.read_change(&mut rest)? != Some((action, object)) || !rest.is_empty() {
+            return Err("`read_change` does not read what `write_change` appends".into());
+        }
+    }
+    let mut bytes = Vec::new();
+    framing.write_record(object, &mut bytes);
+    let mut rest = bytes.as_slice();
+    if framing.read_record(&mut rest)? != object || !rest.is_empty() {
+        return Err("`read_record` does not read what `write_record` appends".into());
+    }
+    Ok(())
 }

@@ -130,14 +130,18 @@ pub(crate) fn is_decodable(object: &DynObject) -> bool {
     caught(|| Record::of(object, |record| copy_of(object, record.body))).is_ok()
 }
 
-/// Appends the record of an object to a checkpoint.
+/// Appends the record of an object to a checkpoint. `is_checked` says that this program has already read the object back.
 ///
 /// # Errors
 /// If the record could not be read. The checkpoint would replace the log, and the store would no longer open.
-pub(crate) fn write_record(object: &DynObject, out: &mut Vec<u8>) -> Result<(), RuleError> {
+pub(crate) fn write_record(
+    object: &DynObject,
+    is_checked: bool,
+    out: &mut Vec<u8>,
+) -> Result<(), RuleError> {
     refusing(object, "cannot be saved", || {
         Record::of(object, |record| {
-            if !record.kind.is_exact {
+            if !is_checked && !record.kind.is_exact {
                 accepted(object, copy_of(object, record.body))?;
             }
             record.write(out);

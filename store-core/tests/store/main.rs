@@ -22,6 +22,7 @@ mod extension;
 mod failure;
 mod follower;
 mod fragile_values;
+mod framing;
 mod groups;
 mod hash_collections;
 mod indexes;

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use proposer::{Loopback, StartError};
 use proposer_journal::{Journal, JournalOptions};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use store_core::{
     CreateError, DecodeError, Encoding, Meta, Object, Read as _, RuleError, Schema, Store,
     TransactionError, schema,
@@ -301,4 +302,36 @@ fn a_save_finds_an_old_object_that_cannot_be_written_again_until_it_is_repaired(
 fn careless(id: &str, values: Vec<Value>) -> Careless {
     let (id, meta, list) = (id.to_owned(), Meta::default(), List(values));
     Careless { id, meta, list }
+}
+
+#[test]
+fn a_save_names_the_object_whose_encoder_panics() {
+    static IS_BROKEN: AtomicBool = AtomicBool::new(false);
+
+    #[expect(
+        clippy::trivially_copy_pass_by_ref,
+        reason = "serde passes a reference"
+    )]
+    fn breaking<S: Serializer>(id: &u64, to: S) -> Result<S::Ok, S::Error> {
+        assert!(*id == 1 || !IS_BROKEN.load(Ordering::Relaxed), "it broke");
+        id.serialize(to)
+    }
+
+    #[derive(Debug, Default, Serialize, Deserialize, Object)]
+    struct Note {
+        #[key]
+        #[serde(serialize_with = "breaking")]
+        id: u64,
+        meta: Meta,
+    }
+    schema! { struct Notes { Note } }
+
+    let store = Store::<Notes>::new(Loopback::new()).unwrap();
+    for id in [1, 2] {
+        let meta = Meta::default();
+        store.update(|tx| tx.create(Note { id, meta })).unwrap();
+    }
+    IS_BROKEN.store(true, Ordering::Relaxed);
+    let error = store.save(Vec::new()).unwrap_err().to_string();
+    assert_eq!(error, "note 2 cannot be saved: its code panicked: it broke");
 }

@@ -5,7 +5,7 @@
 //! [`JournalStats::failure`]: JournalStats::failure
 //! [`Journal`]: Journal
 //! [`Payload`]: proposer::Payload
-//! [`Proposer::overdue_flush`]: proposer::Proposer::overdue_flush
+//! [`LogHealth::overdue_flush`]: proposer::LogHealth::overdue_flush
 //! [`Replica`]: proposer::Replica
 //! [`StartError`]: proposer::StartError
 //!

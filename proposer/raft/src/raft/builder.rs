@@ -32,7 +32,6 @@ use crate::transport::tls::Tls;
 /// # let key = Key::generate()?;
 /// let first = [(1, "10.0.0.1:7100"), (2, "10.0.0.2:7100"), (3, "10.0.0.3:7100")].map(|(id, at)| (MemberId::new(id), at));
 /// let raft = Raft::builder(MemberId::new(1)).members(&first).dir("/var/lib/jobs").key(&key).open()?;
-/// # let _: Raft<proposer::testing::Blob> = raft;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///

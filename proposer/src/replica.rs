@@ -236,6 +236,7 @@ impl Applied {
     ///
     /// # Errors
     /// If the replica has not accepted the proposal. The log fails with this text.
+    #[inline]
     pub fn require_accepted(self, id: ProposalId) -> Result<(), String> {
         match self {
             Self::Accepted => Ok(()),

@@ -38,6 +38,7 @@ impl fmt::Debug for Evicted {
 }
 
 impl Drop for Evicted {
+    #[inline]
     fn drop(&mut self) {
         let free = |change| drop(catch_unwind(AssertUnwindSafe(|| drop(change))));
         if let Some(first) = self.first.take() {
@@ -76,6 +77,7 @@ impl Tail {
     ///
     /// # Panics
     /// If its version does not [follow](Version::follows) the newest one.
+    #[inline]
     pub fn push(&mut self, change: Change, size: usize) -> Evicted {
         assert!(change.version.follows(self.current), "a history has no gap");
         let mut evicted = Evicted {
@@ -145,6 +147,7 @@ impl Tail {
         clippy::missing_panics_doc,
         reason = "the tail contains every index that it computes"
     )]
+    #[inline]
     pub fn between(&self, after: Version, through: Version) -> Result<Vec<Change>, HistoryError> {
         let Self { current, epoch, .. } = *self;
         if after > through || through > current {

@@ -30,6 +30,7 @@ macro_rules! number {
             /// # Panics
             /// On overflow, which takes 584 years at a billion steps per second.
             #[must_use]
+            #[inline]
             pub const fn next(self) -> Self {
                 Self(self.0.checked_add(1).expect("a counter does not reach u64::MAX"))
             }

@@ -94,7 +94,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             #encoding
 
             fn decode(bytes: &[u8]) -> ::std::result::Result<Self, __store::DecodeError> {
-                __store::__private::messagepack::decode_object(bytes)
+                __store::__private::messagepack::decode_object(bytes, __store::Encoding::check_decoded)
             }
 
             fn content_hash(&self) -> ::std::option::Option<u128> {

@@ -16,12 +16,12 @@ use crate::wait::pending::Pending;
 
 /// A batch in progress; see [`Store::batch`].
 pub struct Batch<'a, S: Schema> {
-    any: Steps<'a>,
+    any: AnyBatch<'a>,
     schema: PhantomData<fn() -> S>,
 }
 
 /// A [`Batch`] of any schema.
-struct Steps<'a> {
+struct AnyBatch<'a> {
     store: &'a Core,
     open: Option<OpenTransaction<'a>>,
     /// Number of steps in the open transaction.
@@ -99,7 +99,7 @@ impl<S: Schema> Store<S> {
             cause: TransactionError::Aborted(reason),
         })?;
         let mut steps = Batch {
-            any: Steps::new(&self.core),
+            any: AnyBatch::new(&self.core),
             schema: PhantomData,
         };
         let result = batch(&mut steps);
@@ -153,7 +153,7 @@ impl<S: Schema> Batch<'_, S> {
     }
 }
 
-impl<'a> Steps<'a> {
+impl<'a> AnyBatch<'a> {
     const fn new(store: &'a Core) -> Self {
         Self {
             store,

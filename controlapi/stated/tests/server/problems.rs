@@ -275,12 +275,12 @@ async fn the_status_of_the_leader_names_a_follower_whose_checkpoints_fail() {
     })
     .await;
 
-    let nodes = leader.nodes().await.unwrap();
+    let listed = leader.nodes().await.unwrap();
     let is_sick = |node: &&Node| {
         let status = node.manager_status.as_ref();
         status.is_some_and(|it| it.addr == sick.server.remote())
     };
-    let id = &nodes.iter().find(is_sick).unwrap().id;
+    let id = &listed.iter().find(is_sick).unwrap().id;
     let (notes, line) = (notes(), format!("member {id}: no checkpoint can be saved"));
     assert!(notes.contains(&line), "{notes}");
     assert_eq!(notes.matches("no checkpoint").count(), 1, "{notes}");

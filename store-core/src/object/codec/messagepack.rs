@@ -21,7 +21,6 @@ use crate::object::codec::findings::Findings;
 pub use crate::object::codec::plain::{NotPlain, Plain, Probe};
 use crate::object::codec::purpose::storing;
 pub use crate::object::codec::purpose::{comparing, decoding};
-use crate::object::encoding::Encoding;
 use crate::object::error::RuleError;
 pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
@@ -147,14 +146,17 @@ pub(in crate::object) fn decode_as_is<T: DeserializeOwned>(bytes: &[u8]) -> Resu
     })
 }
 
-/// Like [`decode`], for [`Encoding::decode`].
+/// For the derive: like [`decode`], for [`Encoding::decode`](crate::Encoding::decode). `check` is the table's `check_decoded`.
 ///
 /// # Errors
 /// Also if the object is in the readable encoding, and the table's own encoding would lose a part of it.
-pub fn decode_object<O: Encoding + DeserializeOwned>(bytes: &[u8]) -> Result<O, DecodeError> {
-    let object: O = decode(bytes)?;
+pub fn decode_object<O: DeserializeOwned>(
+    bytes: &[u8],
+    check: fn(&O, Option<&O>) -> Result<(), RuleError>,
+) -> Result<O, DecodeError> {
+    let object = decode(bytes)?;
     if bytes.starts_with(&[READABLE]) {
-        object.check_decoded(None)?;
+        check(&object, None)?;
     }
     Ok(object)
 }

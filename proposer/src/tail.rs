@@ -79,18 +79,22 @@ impl Tail {
     /// If its version does not [follow](Version::follows) the newest one.
     #[inline]
     pub fn push(&mut self, change: Change, size: usize) -> Evicted {
-        assert!(change.version.follows(self.current), "a history has no gap");
+        let (version, current) = (change.version, self.current);
+        assert!(
+            version.follows(current),
+            "version {version} cannot follow {current} in a history"
+        );
         let mut evicted = Evicted {
             first: None,
             others: Vec::new(),
         };
-        if change.version != self.current.next() {
+        if version != current.next() {
             while let Some((change, _)) = self.changes.pop_front() {
                 evicted.others.push(change);
             }
             self.bytes = 0;
         }
-        self.current = change.version;
+        self.current = version;
         self.epoch = change.epoch;
         self.bytes += size;
         self.changes.push_back((change, size));

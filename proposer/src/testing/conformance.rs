@@ -78,23 +78,25 @@ pub fn conformance<P: Proposer>(make: impl Fn() -> P) {
 pub fn durability<P: Proposer>(make: impl Fn() -> P) {
     eprintln!("durability: {DURABILITY}");
     let mut before: Option<Arc<Recorder>> = None;
-    for round in 0..6 {
+    for round in 0..11 {
         let (proposer, recorder) = start(make());
         if let Some(before) = &before {
-            assert_eq!(recorder.payloads(), before.payloads(), "the previous state");
-            assert_eq!(
-                recorder.log_position(),
-                before.log_position(),
-                "the previous position"
-            );
-            assert!(recorder.leading() > before.leading(), "a greater term");
+            check_restart(before, &recorder);
         }
-        if round < 4 {
-            check_history(&proposer, &recorder);
-            submit(&proposer, &recorder, round * COUNT);
-            check_history(&proposer, &recorder);
-        } else {
-            submit_with_leap(&proposer, &recorder);
+        match round {
+            0..4 => {
+                check_history(&proposer, &recorder);
+                submit(&proposer, &recorder, round * COUNT);
+                check_history(&proposer, &recorder);
+            }
+            4..6 => submit_with_leap(&proposer, &recorder),
+            // A checkpoint is unlikely to replace a single record, so the next start reads its large numbers.
+            6..9 => {
+                recorder.begin_incarnation(Incarnation::new(1 << 40));
+                let _ = recorder.submit(&proposer, Blob::new(round, 40));
+            }
+            // A term without transactions.
+            _ => {}
         }
         if round % 2 == 0 {
             proposer.stop();
@@ -104,6 +106,27 @@ pub fn durability<P: Proposer>(make: impl Fn() -> P) {
         recorder.assert_kept();
         before = Some(recorder);
     }
+}
+
+fn check_restart(before: &Recorder, after: &Recorder) {
+    let (applied, restored) = (before.payloads(), after.payloads());
+    let equal = applied.iter().zip(&restored).take_while(|(a, b)| a == b);
+    assert!(
+        applied == restored,
+        "the previous state: it had {} transactions, the new one has {}, and the first {} are equal",
+        applied.len(),
+        restored.len(),
+        equal.count()
+    );
+    assert_eq!(
+        after.log_position(),
+        before.log_position(),
+        "the previous position: store all bits of its four numbers"
+    );
+    assert!(
+        after.leading() > before.leading(),
+        "a greater term: store each term before you lead it"
+    );
 }
 
 fn start<P: Proposer>(proposer: P) -> (P, Arc<Recorder>) {
@@ -220,7 +243,6 @@ fn calls_do_not_overlap<P: Proposer>(proposer: P) {
 
 fn unrelated_proposals_are_not_applied<P: Proposer>(proposer: P) {
     let (proposer, recorder) = start(proposer);
-    submit(&proposer, &recorder, 0);
     let term = recorder.leading().expect("a term because it leads");
     let version = Version::new(COUNT * 2);
     let stranger = |term, version| Proposal {
@@ -232,6 +254,10 @@ fn unrelated_proposals_are_not_applied<P: Proposer>(proposer: P) {
         epoch: Epoch::new(1),
         payload: Blob::from(&b"a stranger"[..]).into(),
     };
+    // It continues the sequence, so only its term speaks against it.
+    let next = recorder.log_position().version.next();
+    drop(proposer.propose(stranger(term.next(), next), Caller::Other));
+    submit(&proposer, &recorder, 0);
     // The proposer may accept or reject these. No replica may apply them, and later proposals must still work.
     for proposal in [
         stranger(term, version),
@@ -253,7 +279,8 @@ fn unrelated_proposals_are_not_applied<P: Proposer>(proposer: P) {
     assert!(
         payloads
             .iter()
-            .all(|payload| payload.as_ref() != b"a stranger")
+            .all(|payload| payload.as_ref() != b"a stranger"),
+        "a stranger was applied: reject a proposal that does not continue the sequence, or has a term that you do not lead"
     );
     recorder.assert_kept();
 }

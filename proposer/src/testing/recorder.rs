@@ -202,6 +202,11 @@ impl Recorder {
         Err(reason)
     }
 
+    /// Gives the next proposals this incarnation, as if earlier ones had been dropped.
+    pub(super) fn begin_incarnation(&self, incarnation: Incarnation) {
+        lock(&self.state).incarnation = incarnation;
+    }
+
     /// Runs a callback inside the next `apply` that is accepted, after its proposal has become visible.
     pub(super) fn inside_next_apply(&self, callback: impl FnOnce(Version) + Send + 'static) {
         lock(&self.state).inside_next_apply = Some(Callback(Box::new(callback)));
@@ -282,7 +287,11 @@ impl Recorder {
             .unwrap_or_else(PoisonError::into_inner);
         assert!(
             !timeout.timed_out(),
-            "timeout while waiting for {what}: {state:#?}"
+            "timeout while waiting for {what}: {} proposals are in flight after {:?}, the last end was {:?}, and the violations are {:#?}",
+            state.in_flight.len(),
+            state.committed,
+            state.ends.last(),
+            state.violations
         );
         state
     }

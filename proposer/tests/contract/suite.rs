@@ -1,14 +1,14 @@
 //! Tests of the conformance suite: it detects each violation of the contract, and names it.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::thread;
 
 use proposer::testing::{Blob, conformance, durability};
 use proposer::{
-    AbortReason, Accepted, Caller, Change, Cluster, Epoch, HistoryError, Incarnation, Key, Limits,
-    LogHealth, Loopback, Outcome, Proposal, ProposalId, Proposer, Rejected, Replica, StartError,
-    Term, Turn, Version,
+    AbortReason, Accepted, Applied, Caller, Change, Cluster, Epoch, HistoryError, Incarnation, Key,
+    Limits, LogHealth, Loopback, LoopbackOptions, Outcome, Proposal, ProposalId, Proposer,
+    Rejected, Replica, StartError, Term, Turn, Version,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -259,13 +259,44 @@ enum Mistake {
     LocksInStop,
     FailsOnLargePayloads,
     DeclaresTooHighALimit,
+    TakesAnyTerm,
+    ReusesTerms,
+    ForgetsIncarnations,
 }
 
 /// A loopback with a mistake. It holds the lock of its last version while it calls the replica.
-struct Flawed(Loopback, Mistake, Mutex<Version>);
+struct Flawed(Loopback, Mistake, Mutex<Version>, Arc<Mutex<Disk>>);
+
+/// What a [`Flawed`] finds again after a restart.
+#[derive(Default)]
+struct Disk {
+    proposals: Vec<Proposal>,
+    starts: u64,
+    replica: Option<Weak<dyn Replica>>,
+}
+
+impl Flawed {
+    fn open(mistake: Mistake, disk: &Arc<Mutex<Disk>>) -> Self {
+        let mut options = LoopbackOptions::default();
+        if mistake != Mistake::ReusesTerms {
+            options.first_term = Term::new(disk.lock().unwrap().starts + 1);
+        }
+        Self(
+            Loopback::with(options),
+            mistake,
+            Mutex::default(),
+            Arc::clone(disk),
+        )
+    }
+}
 
 impl Proposer for Flawed {
     fn start(&self, replica: Arc<dyn Replica>) -> Result<(), StartError> {
+        let mut disk = self.3.lock().unwrap();
+        for proposal in &disk.proposals {
+            assert_eq!(replica.apply(proposal.clone()), Applied::Accepted);
+        }
+        (disk.starts, disk.replica) = (disk.starts + 1, Some(Arc::downgrade(&replica)));
         self.0.start(replica)
     }
 
@@ -276,11 +307,20 @@ impl Proposer for Flawed {
             Mistake::AddsOne if version > last.next() => AbortReason::Superseded,
             Mistake::FailsOnLargePayloads if size > max => AbortReason::Failed("too big".into()),
             Mistake::DeclaresTooHighALimit if size > max => AbortReason::TooLarge { size, max },
+            Mistake::TakesAnyTerm if proposal.id.term == Term::new(2) => {
+                let replica = self.3.lock().unwrap().replica.clone().unwrap();
+                let _ = replica.upgrade().unwrap().apply(proposal);
+                return Ok(Accepted::default());
+            }
             _ => {
-                return self
-                    .0
-                    .propose(proposal, caller)
-                    .inspect(|_| *last = version.max(*last));
+                let mut stored = proposal.clone();
+                if self.1 == Mistake::ForgetsIncarnations {
+                    stored.id.incarnation = Incarnation::ZERO;
+                }
+                let accepted = self.0.propose(proposal, caller)?;
+                *last = version.max(*last);
+                self.3.lock().unwrap().proposals.push(stored);
+                return Ok(accepted);
             }
         };
         Err(Rejected { proposal, reason })
@@ -321,15 +361,16 @@ impl Proposer for Flawed {
 }
 
 fn failure_of(mistake: Mistake) -> String {
-    failure(|| conformance(|| Flawed(Loopback::new(), mistake, Mutex::default())))
+    failure(|| conformance(|| Flawed::open(mistake, &Arc::default())))
 }
 
 #[test]
-fn the_suite_finds_a_log_that_fails_at_a_restore_or_a_large_transaction() {
+fn the_suite_finds_a_log_that_mistakes_a_restore_a_size_or_a_term() {
     for (mistake, name) in [
         (Mistake::AddsOne, "leap: it was not applied"),
         (Mistake::FailsOnLargePayloads, "refused as `TooLarge`"),
         (Mistake::DeclaresTooHighALimit, "2000 bytes were refused"),
+        (Mistake::TakesAnyTerm, "a stranger was applied"),
     ] {
         let text = failure_of(mistake);
         assert!(text.contains(name), "{text}");
@@ -348,4 +389,16 @@ fn the_suite_finds_a_log_that_deadlocks_when_a_waker_closes_the_store() {
 fn a_log_that_forgets_is_not_durable() {
     let text = failure(|| durability(Loopback::new));
     assert!(text.contains("the previous state"), "{text}");
+}
+
+#[test]
+fn a_log_that_forgets_a_term_or_an_incarnation_is_not_durable() {
+    for (mistake, name) in [
+        (Mistake::ReusesTerms, "a greater term"),
+        (Mistake::ForgetsIncarnations, "the previous position"),
+    ] {
+        let disk = Arc::default();
+        let text = failure(|| durability(|| Flawed::open(mistake, &disk)));
+        assert!(text.contains(name), "{text}");
+    }
 }

@@ -12,7 +12,7 @@ use proposer_journal::{Journal, JournalOptions};
 use store_core::Encoding;
 use store_core::ItemError::{Rejected, TooLarge};
 use store_core::{
-    BatchReport, CreateError, EachError, Object, Operation, Query, Read, Store, StoreOptions,
+    BatchReport, CreateError, EachError, Operation, Query, Read, Store, StoreOptions,
     TransactionError, Version, WriteTx,
 };
 

@@ -5,12 +5,12 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Applied, Loopback, Payload as _, Proposal};
+use proposer::{Applied, Loopback, Proposal};
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::{
-    Event, Key, KeyBuf, Kind, Meta, Object, Read as _, Schema, Store, Stowed, Table, WriteError,
-    WriteTx, schema,
+    Event, Key, KeyBuf, Kind, Meta, Object, Schema, Store, Stowed, Table, WriteError, WriteTx,
+    schema,
 };
 
 use crate::awkward::{Job, Value};

@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use proposer::{Loopback, Payload as _};
+use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use store_core::internal::payload;
 use store_core::{BaseOf, CreateError, Meta, Object, Read as _, Schema, Store, WriteTx, schema};

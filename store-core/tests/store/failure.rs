@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::manual::Manual;
 use crate::support::{Job, Runner, create, job, options};
-use proposer::{AbortReason, Payload as _};
+use proposer::AbortReason;
 use store_core::plumbing::{Closed, WaitTimeoutError};
 use store_core::{NoBatch, Read as _, Store, TransactionError, Version, Watch, WatchEnd};
 

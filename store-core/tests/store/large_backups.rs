@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use proposer::{
     AbortReason, Accepted, Applied, Caller, Change, Cluster, Follower, HistoryError, Key, Limits,
-    LogHealth, Loopback, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica,
-    StartError, Version,
+    LogHealth, Loopback, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Version,
 };
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};

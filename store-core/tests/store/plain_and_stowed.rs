@@ -6,8 +6,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use proposer::Loopback;
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Loopback, Payload as _};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize, Serializer};
 use store_core::DynObject;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::{iter, thread};
 
 use proposer::testing::{Random, for_each_seed};
-use proposer::{Applied, Payload as _, Proposal, Proposer as _, Replica, Version};
+use proposer::{Applied, Proposal, Proposer as _, Replica, Version};
 use proposer_journal::{Journal, JournalOptions};
 use store_core::internal::payload;
 use store_core::{Event, Position, Query, Read as _, Store, Watch, WriteError, WriteTx};

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use crate::support::manual::empty_replica;
 use crate::support::{Job, Runner, Worker, create, job, worker};
-use proposer::{Loopback, Payload as _, StartError};
+use proposer::{Loopback, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use store_core::plumbing::Indexes;
 use store_core::{DecodeError, Encoding, Index, Meta, Object, Read as _, Schema, Store, schema};

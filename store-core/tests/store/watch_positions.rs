@@ -10,8 +10,7 @@ use crate::support::manual::Manual;
 use crate::support::*;
 use proposer::{
     AbortReason, Accepted, Applied, Caller, Change, Cluster, Epoch, HistoryError, Incarnation, Key,
-    Limits, LogHealth, Payload as _, Proposal, ProposalId, Proposer, Rejected, Replica, StartError,
-    Term,
+    Limits, LogHealth, Proposal, ProposalId, Proposer, Rejected, Replica, StartError, Term,
 };
 use store_core::internal::payload;
 use store_core::{

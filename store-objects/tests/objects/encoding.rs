@@ -4,7 +4,6 @@ use std::assert_matches;
 use std::fs;
 
 use crate::support::*;
-use proposer::Payload as _;
 use proptest::prelude::*;
 use prost::Message;
 use store_core::internal::payload;

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::{Change, Follower, Loopback, Payload as _, StartError};
+use proposer::{Change, Follower, Loopback, StartError};
 use proposer_journal::{Journal, JournalOptions};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};

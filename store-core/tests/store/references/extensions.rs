@@ -3,7 +3,6 @@
 use std::assert_matches;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use proposer::Payload as _;
 use store_core::internal::payload;
 use store_core::{BaseOf, DeleteError, Query, Read as _, WriteError, WriteTx};
 

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use proposer::{Loopback, Payload as _};
+use proposer::Loopback;
 use serde::{Deserialize, Serialize};
 use store_core::internal::payload;
 use store_core::plumbing::{Indexes, References};

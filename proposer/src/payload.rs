@@ -12,7 +12,7 @@ pub type DecodeError = Box<dyn Error + Send + Sync>;
 ///
 /// # Correctness
 /// - `encode` appends exactly `encoded_len` bytes, and the same bytes each time.
-/// - [`Replica::decode`](crate::Replica::decode) turns these bytes into a payload that changes the state in the same way.
+/// - `Replica::decode` turns these bytes into a payload that changes the state in the same way.
 pub trait Payload: Any + Send + Sync {
     /// Returns the number of bytes that [`Payload::encode`] appends.
     fn encoded_len(&self) -> usize;

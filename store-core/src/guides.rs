@@ -19,6 +19,7 @@ macro_rules! guide {
     ($name:ident, $file:literal) => {
         /// [CreateError]: crate::CreateError
         /// [Index::eq]: crate::Index::eq
+        /// [Framing]: crate::plumbing::Framing
         /// [Index::prefix]: crate::Index::prefix
         /// [Index::range]: crate::Index::range
         /// [JournalOptions]: crate#in-the-repository
@@ -53,6 +54,7 @@ macro_rules! guide {
         /// [own control plane]: crate::guides::own_control_plane
         /// [proposer::Follower]: proposer::Follower
         /// [proposer::Proposer]: proposer::Proposer
+        /// [proposer::Replica]: proposer::Replica
         /// [`store-cli`]: crate#in-the-repository
         /// [`store-objects`]: crate#in-the-repository
         /// [tutorial]: crate#in-the-repository

@@ -9,6 +9,7 @@
 //! [SwarmKit]: guides::from_swarmkit
 //! [`statehouse`]: crate#in-the-repository
 //! [derive]: derive@crate::Object
+//! [`Encoding`]: Encoding
 //! [`Expires`]: Expires
 //! [`Followed`]: Followed
 //! [`Index::with`]: Index::with

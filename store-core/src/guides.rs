@@ -18,8 +18,8 @@
 macro_rules! guide {
     ($name:ident, $file:literal) => {
         /// [CreateError]: crate::CreateError
-        /// [Index::eq]: crate::Index::eq
         /// [Framing]: crate::plumbing::Framing
+        /// [Index::eq]: crate::Index::eq
         /// [Index::prefix]: crate::Index::prefix
         /// [Index::range]: crate::Index::range
         /// [JournalOptions]: crate#in-the-repository

@@ -1,8 +1,8 @@
-//! What a log and its caller tell each other about one proposal: who waits for it, and who commits it.
+//! The argument and the result of `propose` that decide which thread commits a proposal.
 
 use std::fmt;
 
-/// What the caller of [`Proposer::propose`](crate::Proposer::propose) does next.
+/// Says whether the caller of [`Proposer::propose`](crate::Proposer::propose) blocks until the proposal ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Caller {
     /// It blocks until this proposal has ended. Before that, it runs the proposal's [`Turn`], if it gets one.
@@ -11,7 +11,7 @@ pub enum Caller {
     Other,
 }
 
-/// What a log says about a proposal that it has accepted. The default is always correct; both fields only save work.
+/// The answer of a log that has accepted a proposal. The default is always correct; both fields only save work.
 #[derive(Debug, Default)]
 pub struct Accepted {
     /// Whether the proposal ends together with its predecessor: one call of [`Replica::apply_group`](crate::Replica::apply_group) gets

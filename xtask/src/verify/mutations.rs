@@ -34,7 +34,7 @@ const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 5] = [
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
         checks::updates(
-            "simulation::endings simulation::global_updates simulation::healthy simulation::stories",
+            "simulation::endings simulation::global_updates simulation::healthy simulation::overlaps simulation::stories",
         )
     }),
     (Simulation::Tests, TEST_BUGS, checks::single_tests),

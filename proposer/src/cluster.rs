@@ -76,6 +76,13 @@ pub trait Cluster: Quorum + Send + Sync {
         Ok(())
     }
 
+    /// Returns what the other members have said about their programs. A store asks under its writer lock, so this must not wait.
+    ///
+    /// Leave out a member that has said nothing and cannot be reached. The default names none, so nothing protects an earlier release.
+    fn other_programs(&self) -> Vec<MemberProgram> {
+        Vec::new()
+    }
+
     /// Returns statistics.
     fn stats(&self) -> ClusterStats;
 
@@ -124,6 +131,20 @@ pub enum ForwardError {
     /// A handler may have got the request, or may still get it until the next election.
     #[error("the connection to the leader ended before its answer")]
     Lost,
+}
+
+/// What a member has last said about its program. See [`Cluster::other_programs`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MemberProgram {
+    /// The ID of the member.
+    pub id: u64,
+    /// Its [build](crate::Replica::build). `None` for release 0.2, and until the member has said it.
+    pub build: Option<u64>,
+    /// Its [formats](crate::Replica::formats).
+    pub formats: Arc<[u8]>,
+    /// Whether it has said these formats, and still answers.
+    pub is_running: bool,
 }
 
 /// Statistics of a cluster, according to one member.

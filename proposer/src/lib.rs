@@ -85,7 +85,8 @@ pub mod testing;
 
 pub use accepted::{Accepted, Caller, Turn};
 pub use cluster::{
-    Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler, Instances, MemberStats,
+    Cluster, ClusterFuture, ClusterStats, Comparer, ForwardError, Handler, Instances,
+    MemberProgram, MemberStats,
 };
 pub use compaction_limit::CompactionLimit;
 pub use encryption::key::Key;

@@ -100,6 +100,18 @@ fn flush_overdue(hanging: &[Peer], missing: &[Peer]) -> String {
     format!("{text}, or start {}", names(missing))
 }
 
+fn first_write(table: &str, format: u32, member: Option<u64>) -> String {
+    let write = format!("the first write of table `{table}` in format {format}");
+    match member {
+        Some(member) => format!(
+            "{write} would stop member {member}, which runs an earlier release; try again when it leads, or upgrade it"
+        ),
+        None => format!(
+            "a canary never makes {write}; start the previous release again, or restart this one without being a canary"
+        ),
+    }
+}
+
 fn names(peers: &[Peer]) -> String {
     peers.iter().map(Peer::name).collect::<Vec<_>>().join(", ")
 }
@@ -196,6 +208,17 @@ pub enum AbortReason {
     /// The text says why. It may name the role and the hosts, so log it, and do not pass it to your clients.
     #[error("the database is unavailable: {0}")]
     DatabaseUnavailable(String),
+    /// The transaction would be the first write of a table or a format, which the previous release cannot read. A retry succeeds once
+    /// that release leads, or once the upgrade is complete.
+    #[error("{}", first_write(table, *format, *member))]
+    FirstWrite {
+        /// The table.
+        table: &'static str,
+        /// Its format.
+        format: u32,
+        /// A running member that would stop. `None` if the reason is that this member is a canary.
+        member: Option<u64>,
+    },
 }
 
 impl AbortReason {

@@ -50,8 +50,9 @@ pub trait Replica: Send + Sync {
         0
     }
 
-    /// Called during the start of a log that may lack committed proposals. Until [`end_catch_up`](Replica::end_catch_up), the replica gets
-    /// past states, which may violate a constraint that its program has added since. The default does nothing.
+    /// Called during the start of a log that may lack committed proposals, or that writes nothing if the replica refuses its state. Until
+    /// [`end_catch_up`](Replica::end_catch_up), the replica gets past states, which may violate a constraint that its program has added
+    /// since. The default does nothing.
     fn begin_catch_up(&self) {}
 
     /// Called once after [`begin_catch_up`](Replica::begin_catch_up), when the replica has everything that was committed before its start.
@@ -89,6 +90,20 @@ pub trait Replica: Send + Sync {
     fn check_formats(&self, formats: &[u8]) -> Result<(), DecodeError> {
         let _ = formats;
         Ok(())
+    }
+
+    /// Identifies this program's build, by a number below 2^63. A cluster tells it to the other members,
+    /// [with its formats](crate::Cluster::other_programs).
+    fn build(&self) -> u64 {
+        0
+    }
+
+    /// Whether a member with these formats can read the committed state, but not everything that this replica may write.
+    ///
+    /// The replica refuses such writes while that member runs, so a log should let that member lead. It may be called at any time.
+    fn has_unwritten_formats_for(&self, formats: &[u8]) -> bool {
+        let _ = formats;
+        false
     }
 
     /// Called when proposals of this replica were dropped.
@@ -323,6 +338,9 @@ pub enum RestoreError {
     /// It is intact, but contains an object that this program cannot read.
     #[error("this program cannot read the data: {0}; nothing is damaged")]
     Incompatible(String),
+    /// This program could decode it, but would lose or misread values. The text says what to declare.
+    #[error("{0}")]
+    Refused(String),
     /// Its version is older than the committed one, and its content differs.
     #[error("the checkpoint is of version {saved}, version {committed} is committed already")]
     Older {

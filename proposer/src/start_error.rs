@@ -15,6 +15,10 @@ pub enum StartError {
     /// The declaration of the store's tables is invalid.
     #[error("the schema is invalid: {0}")]
     Schema(String),
+    /// This program could decode the stored objects, but would lose or misread values, or finds a duplicate in a unique index. The text
+    /// says what to do.
+    #[error("{0}")]
+    Refused(String),
     /// A file is damaged.
     #[error("{path}: damaged at offset {offset}: {what}; {} may be lost. {SALVAGE_ADVICE}", endangered(*intact, *lost))]
     Damaged {

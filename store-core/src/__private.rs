@@ -6,6 +6,7 @@ pub use crate::object::TypeVisitor;
 pub use crate::object::codec::findings::Findings;
 #[cfg(feature = "derive")]
 pub use crate::object::codec::messagepack;
+pub use crate::object::fit::tree::Tree;
 pub use crate::object::key::point_in_time::PointInTime;
 pub use crate::object::key::{KeyPart, UnsizedKeyPart};
 pub use crate::schema::kind_def::ObjectType;

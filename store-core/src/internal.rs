@@ -1,5 +1,6 @@
 //! What our other crates need. It may change in any release.
 
+pub mod json_fields;
 pub mod offline;
 
 pub use crate::commit::loan::Loan;

@@ -371,6 +371,10 @@ impl State {
         }
         effects.has_mail = listing.has_mail;
         self.roster.list(listing, sent, now);
+        if self.roster.should_make_way(now) {
+            // It fails unless this instance leads.
+            _ = self.hand_over(effects);
+        }
         self.publish(now, effects);
     }
 
@@ -532,6 +536,10 @@ impl State {
             self.roster.abstention(now),
         ];
         all.into_iter().flatten().collect()
+    }
+
+    pub(crate) fn other_programs(&self, now: Instant) -> Vec<proposer::MemberProgram> {
+        self.roster.programs(now)
     }
 
     pub(crate) fn stats(&self, now: Instant) -> ClusterStats {

@@ -218,6 +218,14 @@ impl Replica for Link {
         self.replica().formats()
     }
 
+    fn build(&self) -> u64 {
+        self.replica().build()
+    }
+
+    fn has_unwritten_formats_for(&self, formats: &[u8]) -> bool {
+        self.replica().has_unwritten_formats_for(formats)
+    }
+
     fn check_formats(&self, formats: &[u8]) -> Result<(), DecodeError> {
         self.replica().check_formats(formats)
     }

@@ -34,6 +34,13 @@ impl WeakReplica {
         replica.check_formats(formats)
     }
 
+    /// Calls [`Replica::has_unwritten_formats_for`]. Returns false if there is no replica.
+    #[must_use]
+    pub fn has_unwritten_formats_for(&self, formats: &[u8]) -> bool {
+        self.upgrade()
+            .is_some_and(|it| it.has_unwritten_formats_for(formats))
+    }
+
     fn upgrade(&self) -> Option<Arc<dyn Replica>> {
         self.0.get()?.upgrade()
     }

@@ -13,6 +13,7 @@
 
 pub(crate) mod status;
 
+mod maintenance;
 mod message;
 
 pub(crate) mod client;

@@ -3,12 +3,11 @@
 use std::fs;
 use std::io::Write;
 
-use store_core::Schema;
 use store_core::internal::offline;
+use store_core::{Schema, StoreOptions};
 
 use crate::Result;
-use crate::fields::ON_MODIFY;
-use crate::format::list_dropped;
+use crate::format::{describe_fields, describe_unknown};
 use crate::progress::Progress;
 use crate::source::{Files, Source};
 use crate::tables::Table;
@@ -16,12 +15,15 @@ use crate::tables::Table;
 const HARMLESS: &str = "No transaction is lost, because the other files replace them. Check the disk. A journal still starts, but a \
     member with a damaged log does not";
 
+const NOT_READ: &str = "\nThis program does not read these stored fields:";
+
 /// In a smaller state, the buffers and threads of the load would distort the memory of the objects.
 const MEASURABLE_BYTES: usize = 8 << 20;
 
 pub(crate) fn run<S: Schema>(
     files: &Files<'_>,
     tables: &[Table<S>],
+    options: &StoreOptions,
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
@@ -31,7 +33,7 @@ pub(crate) fn run<S: Schema>(
         .as_ref()
         .map(|dir| dir.damaged_files(offline::verify));
     let damaged = damaged.transpose()?.unwrap_or_default();
-    let checked = describe(files, tables, out, progress);
+    let checked = describe(files, tables, options, out, progress);
     if damaged.is_empty() {
         return checked;
     }
@@ -47,24 +49,27 @@ pub(crate) fn run<S: Schema>(
 fn describe<S: Schema>(
     files: &Files<'_>,
     tables: &[Table<S>],
+    options: &StoreOptions,
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
     let before = resident_kib();
-    let Source {
-        state,
-        origin,
-        dropped,
-    } = &files.read(None, ON_MODIFY, &progress)?;
+    let Source { state, origin } = &files.read(None, &progress)?;
     let memory = resident_kib().zip(before);
     progress.show("checking the objects");
     let (version, digest) = (state.version(), state.digest());
     let bytes: Vec<_> = tables.iter().map(|table| (table.bytes)(state)).collect();
-    let checked = Table::check(tables, state, |_, _| String::new());
-    let checked = match (checked, Table::check_stowed(tables, state)) {
-        (Err(first), Err(second)) => Err(format!("{first}\n{second}").into()),
-        (first, second) => first.and(second),
-    };
+    let (state, admitted) = offline::admit(state, &options.kept_fields);
+    let state = &state;
+    let checks = [
+        admitted.map_err(Into::into),
+        Table::check(tables, state, |_, _| String::new()),
+        Table::check_stowed(tables, state),
+    ];
+    let flaws: Vec<_> = checks
+        .into_iter()
+        .filter_map(|it| Some(it.err()?.to_string()))
+        .collect();
     drop(progress);
     writeln!(
         out,
@@ -91,9 +96,18 @@ fn describe<S: Schema>(
     for ((name, objects), bytes) in state.table_sizes().zip(bytes) {
         writeln!(out, "{objects:>10} {bytes:>13}  {name}")?;
     }
-    let heading = "\nThis program does not know these stored fields, and drops them:";
-    list_dropped(dropped, heading, out)?;
-    checked
+    for (table, objects) in offline::retired(state) {
+        writeln!(
+            out,
+            "{objects:>10} {:>13}  {table}, which is retired: a start drops its objects",
+            "-"
+        )?;
+    }
+    if !flaws.is_empty() {
+        out.write_all(describe_fields(&offline::unknown_fields(state), NOT_READ).as_bytes())?;
+        return Err(flaws.join("\n").into());
+    }
+    Ok(out.write_all(describe_unknown(&offline::unknown_fields(state)).as_bytes())?)
 }
 
 /// Returns the resident memory of this process without its code, if the system tells it as Linux does.

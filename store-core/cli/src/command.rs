@@ -6,9 +6,8 @@ use std::path::PathBuf;
 use clap::Parser;
 use proposer::{Key, Version};
 use proposer_journal::JournalOptions;
-use store_core::Schema;
+use store_core::{Schema, StoreOptions};
 
-use crate::fields::ON_LOAD;
 use crate::progress::Progress;
 use crate::source::Files;
 use crate::tables::Table;
@@ -23,8 +22,8 @@ const OUTPUT: &str = "export_file";
 pub enum DataCommand {
     /// Verify a backup or a stopped store, and describe its content
     ///
-    /// Verifies each checksum and decodes each object. Lists the damaged files, the stored fields that this program does not know, and up
-    /// to 100 duplicates and dangling references. Changes nothing.
+    /// Verifies each checksum and decodes each object. Fails if this program would refuse to start on the data. Lists the damaged files, the
+    /// unknown fields, the objects of retired tables, and up to 100 duplicates and dangling references. Changes nothing.
     #[non_exhaustive]
     Check {
         /// A backup, or the directory of a stopped journal or member. `-` reads a backup from standard input
@@ -79,7 +78,7 @@ impl DataCommand {
     /// Runs the command for the tables of `S`, and ends the process: with status 0, or with a message and status 1. Shows progress on a
     /// terminal.
     pub fn run_and_exit<S: Schema>(&self) -> ! {
-        run_and_exit::<S>(self, None)
+        run_and_exit::<S>(self, None, &StoreOptions::default())
     }
 
     /// Runs the command with its output in `out`. Prefer this in a test, or if your program goes on.
@@ -87,11 +86,21 @@ impl DataCommand {
     /// # Errors
     /// If the command fails, or `check` finds a flaw. The text says what to do.
     pub fn run<S: Schema>(&self, mut out: impl Write) -> Result {
-        run::<S>(self, None, &mut out, Progress::new(false, false))
+        run::<S>(
+            self,
+            None,
+            &StoreOptions::default(),
+            &mut out,
+            Progress::new(false, false),
+        )
     }
 }
 
-pub(crate) fn run_and_exit<S: Schema>(command: &DataCommand, key: Option<&Key>) -> ! {
+pub(crate) fn run_and_exit<S: Schema>(
+    command: &DataCommand,
+    key: Option<&Key>,
+    options: &StoreOptions,
+) -> ! {
     let has_file =
         matches!(command, DataCommand::Export { output: Some(file), .. } if !input::is_stdin(file));
     let shares_terminal = io::stdout().is_terminal() && !has_file;
@@ -99,7 +108,7 @@ pub(crate) fn run_and_exit<S: Schema>(command: &DataCommand, key: Option<&Key>) 
     let (DataCommand::Check { source, .. }
     | DataCommand::Export { source, .. }
     | DataCommand::Import { file: source, .. }) = command;
-    let result = run::<S>(command, key, &mut io::stdout().lock(), progress);
+    let result = run::<S>(command, key, options, &mut io::stdout().lock(), progress);
     input::finish(source, result)
 }
 
@@ -107,6 +116,7 @@ pub(crate) fn run_and_exit<S: Schema>(command: &DataCommand, key: Option<&Key>) 
 pub(crate) fn run<S: Schema>(
     command: &DataCommand,
     key: Option<&Key>,
+    options: &StoreOptions,
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
@@ -123,7 +133,9 @@ pub(crate) fn run<S: Schema>(
     let tables = Table::<S>::all()?;
     let key = given.as_ref().or(key);
     match command {
-        DataCommand::Check { .. } => check::run(&Files::open(source, key)?, &tables, out, progress),
+        DataCommand::Check { .. } => {
+            check::run(&Files::open(source, key)?, &tables, options, out, progress)
+        }
         DataCommand::Export {
             table, at, output, ..
         } => {
@@ -133,7 +145,7 @@ pub(crate) fn run<S: Schema>(
                 .transpose()?;
             let write = |out: &mut dyn Write| {
                 let files = Files::open(source, key)?;
-                let source = files.read(at.map(Version::new), ON_LOAD, &progress)?;
+                let source = files.read(at.map(Version::new), &progress)?;
                 drop(files);
                 export::run(&source, &tables, only, out, &progress)
             };

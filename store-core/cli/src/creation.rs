@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
-use store_core::internal::offline::DroppedFields;
+use store_core::internal::offline::unknown_fields;
 use store_core::{Schema, Store};
 
-use crate::format::describe_dropped;
+use crate::format::describe_unknown;
 use crate::place::Place;
 use crate::prefix::Prefix;
 
@@ -18,13 +18,12 @@ pub(crate) const SALVAGE: &str =
     "To salvage it with this program, move the directory aside, and run `init --from DIRECTORY`";
 
 const EMPTY: &str = "the service is empty, because `--from` names no backup; to load one, run `restore` while the service runs";
-const DROPPED: &str = "\nThis program does not know these fields, and the service lacks them. Keep the source if you need them:";
 
 /// A service that an `init` has created.
 pub(crate) struct Creation<'a> {
     pub(crate) place: Option<&'a Place>,
-    /// The fields that its source has lost. `None` if it has no source.
-    pub(crate) dropped: Option<DroppedFields>,
+    /// Whether it begins with the data of a backup or a directory.
+    pub(crate) has_source: bool,
     pub(crate) prefix: &'a Prefix,
 }
 
@@ -52,10 +51,11 @@ impl Creation<'_> {
         if let Some(place) = self.place {
             _ = write!(report, "\n{}", place.line());
         }
-        let rest = self
-            .dropped
-            .as_ref()
-            .map_or(EMPTY.to_owned(), |it| describe_dropped(it, DROPPED));
+        let rest = if self.has_source {
+            describe_unknown(&unknown_fields(&view))
+        } else {
+            EMPTY.to_owned()
+        };
         format!("{report}\n{rest}").trim_end().to_owned()
     }
 }

@@ -9,7 +9,7 @@ use store_core::Schema;
 use store_core::internal::offline;
 
 use crate::Result;
-use crate::format::{End, Header, LISTED_MAX, Listed, list_dropped};
+use crate::format::{End, Header, LISTED_MAX, Listed};
 use crate::progress::Progress;
 use crate::source::Source;
 use crate::tables::Table;
@@ -23,11 +23,7 @@ pub(crate) fn to_file(path: &Path, export: &dyn Fn(&mut dyn Write) -> Result) ->
 }
 
 pub(crate) fn run<S: Schema>(
-    Source {
-        state,
-        origin,
-        dropped,
-    }: &Source<S>,
+    Source { state, origin }: &Source<S>,
     tables: &[Table<S>],
     only: Option<&Table<S>>,
     out: &mut dyn Write,
@@ -37,8 +33,6 @@ pub(crate) fn run<S: Schema>(
     if let Some(entries @ 1..) = origin.left_out {
         eprintln!("left out {entries} log entries that are not known to be committed");
     }
-    let heading = "The export lacks these stored fields, which this program does not know:";
-    list_dropped(dropped, heading, &mut io::stderr())?;
     if only.is_none() {
         let listed = state
             .table_sizes()
@@ -52,7 +46,7 @@ pub(crate) fn run<S: Schema>(
                     },
                 )
             });
-        let header = Header::new(offline::position(state), listed.collect(), dropped);
+        let header = Header::new(offline::position(state), listed.collect());
         writeln!(out, "{}", serde_json::to_string(&header)?)?;
     }
     let (mut sum, mut objects) = (0_u64, 0);

@@ -4,12 +4,12 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::fmt::Write as _;
 
 use proposer::{Epoch, Incarnation, LogPosition, Term, Version};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use store_core::internal::offline::DroppedFields;
+use store_core::internal::offline::UnknownFields;
 
 use crate::Result;
 
@@ -32,9 +32,9 @@ pub(crate) struct Header {
     term: String,
     incarnation: String,
     pub(crate) tables: BTreeMap<String, Listed>,
-    /// The stored fields that the export lacks.
+    /// The stored fields that an export of release 0.2 lacks.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) dropped: DroppedFields,
+    pub(crate) dropped: UnknownFields,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -52,7 +52,7 @@ pub(crate) struct Line<'a> {
     pub(crate) table: Cow<'a, str>,
     pub(crate) object: Option<&'a RawValue>,
     /// In place of `object`, if JSON cannot represent it. Under that name, jq would fail on `.object.id`, and drop the line.
-    /// Beside `object`, if this release would stow one of its values differently.
+    /// Beside `object`, if the object has unknown fields, or this release would stow one of its values differently.
     pub(crate) base64: Option<&'a RawValue>,
     /// Beside both: a hash of `object`, which shows an edit.
     pub(crate) object_hash: Option<&'a str>,
@@ -81,11 +81,7 @@ impl End {
 }
 
 impl Header {
-    pub(crate) fn new(
-        at: LogPosition,
-        tables: BTreeMap<String, Listed>,
-        dropped: &DroppedFields,
-    ) -> Self {
+    pub(crate) fn new(at: LogPosition, tables: BTreeMap<String, Listed>) -> Self {
         let [version, epoch, term, incarnation] = [
             at.version.get(),
             at.epoch.get(),
@@ -100,7 +96,7 @@ impl Header {
             term,
             incarnation,
             tables,
-            dropped: dropped.clone().into_iter().take(LISTED_MAX).collect(),
+            dropped: UnknownFields::new(),
         }
     }
 
@@ -121,32 +117,26 @@ impl Header {
     }
 }
 
-/// Lists stored fields that a program does not know, under a heading. Writes nothing if there are none.
-pub(crate) fn list_dropped(
-    dropped: &DroppedFields,
-    heading: &str,
-    out: &mut dyn Write,
-) -> io::Result<()> {
-    if dropped.is_empty() {
-        return Ok(());
+/// Lists stored fields that a program does not know, under a heading. The text is empty if there are none.
+pub(crate) fn describe_fields(fields: &UnknownFields, heading: &str) -> String {
+    if fields.is_empty() {
+        return String::new();
     }
-    writeln!(out, "{heading}\n{:>10}  FIELD", "OBJECTS")?;
-    for (field, objects) in dropped.iter().take(LISTED_MAX) {
-        writeln!(
-            out,
-            "{objects:>10}  {}",
-            field.replace(char::is_control, "\u{fffd}")
-        )?;
+    let mut text = format!("{heading}\n{:>10}  FIELD\n", "OBJECTS");
+    for (field, objects) in fields.iter().take(LISTED_MAX) {
+        let field = field.replace(char::is_control, "\u{fffd}");
+        _ = writeln!(text, "{objects:>10}  {field}");
     }
-    match dropped.len().saturating_sub(LISTED_MAX) {
-        0 => Ok(()),
-        more => writeln!(out, "and {more} more"),
+    if let more @ 1.. = fields.len().saturating_sub(LISTED_MAX) {
+        _ = writeln!(text, "and {more} more");
     }
+    text
 }
 
-/// Like [`list_dropped`], as a text.
-pub(crate) fn describe_dropped(dropped: &DroppedFields, heading: &str) -> String {
-    let mut text = Vec::new();
-    list_dropped(dropped, heading, &mut text).expect("a vector takes all bytes");
-    String::from_utf8_lossy(&text).into_owned()
+/// Lists the unknown fields of a state.
+pub(crate) fn describe_unknown(fields: &UnknownFields) -> String {
+    describe_fields(
+        fields,
+        "\nThis program does not read these stored fields, and keeps them:",
+    )
 }

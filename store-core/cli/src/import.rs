@@ -20,7 +20,7 @@ use store_core::{Schema, Snapshot};
 use tempfile::NamedTempFile;
 
 use self::content::Content;
-use crate::format::{LISTED_MAX, list_dropped};
+use crate::format::{LISTED_MAX, describe_fields};
 use crate::progress::Progress;
 use crate::tables::{JOB_BYTES, Table};
 use crate::{Result, input};
@@ -88,7 +88,7 @@ pub(crate) fn run<S: Schema>(
         )?;
     }
     let heading = "\nThe export lacks these stored fields, which its program did not know:";
-    list_dropped(&content.header.dropped, heading, out)?;
+    out.write_all(describe_fields(&content.header.dropped, heading).as_bytes())?;
     let form = if key.is_some() {
         "encrypted"
     } else {
@@ -109,7 +109,7 @@ fn build<S: Schema>(content: &Content, tables: &[Table<S>]) -> Result<Snapshot<S
         let mut lines = HashMap::new();
         for (ordinal, (objects, rows)) in content.objects.iter().zip(&content.rows).enumerate() {
             for (object, line) in objects.iter().zip(&rows.lines) {
-                if let Some(first) = lines.insert((ordinal, offline::key(object)), line) {
+                if let Some(first) = lines.insert((ordinal, offline::key(object.object())), line) {
                     return Err(format!(
                         "line {line}: this {} has the same key as that in line {first}; change or delete one",
                         tables[ordinal].name

@@ -44,15 +44,24 @@ impl<O: Serialize + DeserializeOwned> Form<O> for Derived {
 }
 
 impl<O: Object> Form<O> for Encoded {
-    fn write(object: &O, out: &mut Vec<u8>, numbers: &mut Numbers) -> Result {
+    fn write(object: &O, out: &mut Vec<u8>, _: &mut Numbers) -> Result {
         let mut bytes = Vec::new();
         object.encode(&mut bytes);
-        Derived::write(&BASE64_STANDARD.encode(bytes), out, numbers)
+        write_base64(&bytes, out)
     }
 
     fn read(text: &[u8]) -> Result<O> {
-        offline::decode(&BASE64_STANDARD.decode(serde_json::from_slice::<String>(text)?)?)
+        offline::decode(&read_base64(text)?)
     }
+}
+
+/// Appends bytes as a JSON string.
+pub(crate) fn write_base64(bytes: &[u8], out: &mut Vec<u8>) -> Result {
+    Ok(serde_json::to_writer(out, &BASE64_STANDARD.encode(bytes))?)
+}
+
+pub(crate) fn read_base64(text: &[u8]) -> Result<Vec<u8>> {
+    Ok(BASE64_STANDARD.decode(serde_json::from_slice::<String>(text)?)?)
 }
 
 macro_rules! integers {

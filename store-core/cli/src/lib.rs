@@ -2,6 +2,7 @@
 //! [Operating a service]: crate#in-the-repository
 //! [repair after a failover]: crate#in-the-repository
 //! [choosing a quota]: store_core::guides::memory#choosing-a-quota
+//! [changing a table]: store_core::guides::changing_a_table
 //! [fit in memory]: crate#in-the-repository
 //!
 #![doc = include_str!("../README.md")]
@@ -31,7 +32,6 @@ mod global_flags;
 mod import;
 
 mod creation;
-mod fields;
 mod format;
 
 mod flaws;

@@ -6,17 +6,17 @@ use std::time::SystemTime;
 
 use proposer::Version;
 use store_core::__private::messagepack::content_hash;
-use store_core::internal::offline;
-use store_core::{DynObject, Event, Meta, Object, Schema};
+use store_core::internal::json_fields::{self, Refused};
+use store_core::internal::offline::{self, Decoded};
+use store_core::{Event, Meta, Object, Schema, Snapshot};
 
 use crate::Result;
-use crate::fields::check_json;
 use crate::format::{GUARD, Line, VALUE_BYTES_MAX};
-use crate::json::{Encoded, Form, Numbers};
+use crate::json::{Encoded, Form, Numbers, read_base64, write_base64};
 
 const TOOLS: &str = "edit the export with jq 1.7 or later, or with a text editor";
 const EDITED_BESIDE_BASE64: &str = "the line has `base64`, which would replace its edited `object`; to keep your edit, remove `base64`, \
-    which loses the stowed fields that `object` does not show";
+    which loses the stored fields that `object` does not show";
 
 /// The lines of consecutive objects.
 #[derive(Default)]
@@ -40,7 +40,7 @@ pub(crate) struct Stamp {
 }
 
 pub(crate) struct Imported {
-    pub(crate) object: DynObject,
+    pub(crate) object: Decoded,
     pub(crate) fingerprint: u64,
     /// The fingerprint that its line states.
     pub(crate) origin: Option<u64>,
@@ -48,17 +48,22 @@ pub(crate) struct Imported {
     pub(crate) edited: Option<String>,
 }
 
-pub(crate) fn write<O: Object, F: Form<O>>(objects: &[&Arc<O>]) -> Result<Lines> {
+pub(crate) fn write<S: Schema, O: Object, F: Form<O>>(
+    state: &Snapshot<S>,
+    objects: &[&Arc<O>],
+) -> Result<Lines> {
     let head = format!(r#"{{"table":{},"#, serde_json::to_string(O::TABLE)?);
     let mut lines = Lines::default();
     for object in objects.iter().map(|it| &***it) {
         let out = &mut lines.text;
         let line = out.len();
         out.extend(head.as_bytes());
-        if let Err(error) = write_json::<O, F>(object, line, out) {
+        let whole = offline::record_with_unknown_fields(state, object);
+        let whole = whole.map_err(|error| format!("{}: {error}", offline::name(object)))?;
+        if let Err(error) = write_json::<O, F>(object, whole.as_deref(), line, out) {
             out.truncate(line + head.len());
             out.extend(br#""base64":"#);
-            Encoded::write(object, out, &mut Numbers::default())?;
+            write_record(object, whole.as_deref(), out)?;
             let note = format!("{}: {error}", offline::name(object));
             lines.encoded.push((lines.objects, note));
         }
@@ -69,8 +74,21 @@ pub(crate) fn write<O: Object, F: Form<O>>(objects: &[&Arc<O>]) -> Result<Lines>
     Ok(lines)
 }
 
+/// Appends the encoding of an object. `whole` replaces it if the object has unknown fields.
+fn write_record<O: Object>(object: &O, whole: Option<&[u8]>, out: &mut Vec<u8>) -> Result {
+    match whole {
+        Some(record) => write_base64(record, out),
+        None => Encoded::write(object, out, &mut Numbers::default()),
+    }
+}
+
 /// Appends an object and its guards to the line that begins at `line`. Fails unless an import would get the same object from it.
-fn write_json<O: Object, F: Form<O>>(object: &O, line: usize, out: &mut Vec<u8>) -> Result {
+fn write_json<O: Object, F: Form<O>>(
+    object: &O,
+    whole: Option<&[u8]>,
+    line: usize,
+    out: &mut Vec<u8>,
+) -> Result {
     /// More than the guards and the hash take.
     const END_BYTES: usize = 100;
     out.extend(br#""object":"#);
@@ -81,11 +99,11 @@ fn write_json<O: Object, F: Form<O>>(object: &O, line: usize, out: &mut Vec<u8>)
     if !offline::encode_alike(shown, &F::read(&out[start..])?) {
         return Err("a value would change, such as a float that is not finite".into());
     }
-    if renewed.is_some() {
-        // Another release has stowed a value, and JSON shows only what this one knows of it.
+    if renewed.is_some() || whole.is_some() {
+        // Another release has written the object, and JSON shows only what this one knows of it.
         let hash = json_hash(&out[start..])?;
         write!(out, r#","object_hash":"{hash}","base64":"#)?;
-        Encoded::write(object, out, &mut Numbers::default())?;
+        write_record(object, whole, out)?;
     }
     if out.len() - line + END_BYTES > VALUE_BYTES_MAX {
         return Err(format!("its line would exceed {} MiB", VALUE_BYTES_MAX >> 20).into());
@@ -127,11 +145,15 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         )
         .into());
     }
-    let mut object = match (line.object, line.base64) {
+    let record = line
+        .base64
+        .map(|it| read_base64(it.get().as_bytes()))
+        .transpose()?;
+    let mut object = match (line.object, &record) {
         (Some(given), None) => read_json::<O, F>(given.get().as_bytes())?,
-        (None, Some(given)) => Encoded::read(given.get().as_bytes())?,
-        (Some(shown), Some(stored)) => {
-            let object = Encoded::read(stored.get().as_bytes())?;
+        (None, Some(record)) => offline::decode(record)?,
+        (Some(shown), Some(record)) => {
+            let object = offline::decode(record)?;
             let (shown, mut own) = (shown.get(), Vec::new());
             F::write(&object, &mut own, &mut Numbers::default())?;
             // The hash builds each value in memory, so it gets no text that has far more values than the object.
@@ -144,7 +166,10 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         (None, None) => return Err("a line needs either `object` or `base64`".into()),
     };
     // The fingerprint needs the encoding.
-    let mut stored = offline::stored::<S, O>(&object)?;
+    let mut stored = Decoded::from(offline::stored::<S, O>(&object)?);
+    if let Some(record) = &record {
+        stored = offline::read::<S, O>(record)?;
+    }
     let (fingerprint, meta) = (offline::fingerprint(&object), object.meta());
     let origin = line
         .hash
@@ -156,9 +181,9 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
             created: meta.created.or(Some(stamp.now)),
             updated: Some(stamp.now),
         });
-        stored = offline::stored::<S, O>(&object)?;
+        stored = offline::replacing(&stored, offline::stored::<S, O>(&object)?)?;
         let (bytes, max) = (
-            Event::Deleted(stored.clone()).encoded_len(),
+            Event::Deleted(stored.object().clone()).encoded_len(),
             stamp.payload_bytes_max,
         );
         if bytes > max {
@@ -189,6 +214,8 @@ fn json_hash(text: &[u8]) -> Result<String> {
 fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {
     let (object, mut kept) = (F::read(given)?, Vec::with_capacity(given.len()));
     F::write(&object, &mut kept, &mut Numbers::default())?;
-    check_json(given, &kept, &|text| is_read_as::<O, F>(text, &object))?;
+    json_fields::check(given, &kept, Refused::All, &|text| {
+        is_read_as::<O, F>(text, &object)
+    })?;
     Ok(object)
 }

@@ -12,7 +12,7 @@ use crate::command::DataCommand;
 #[derive(Clone, Debug, Subcommand)]
 #[non_exhaustive]
 pub enum ServiceCommand {
-    /// `status`, `backup`, `member` and `hand-over`.
+    /// `status`, `backup`, `member`, `hand-over`, `compact` and `rewrite`.
     #[command(flatten)]
     Admin(AdminCommand),
     #[expect(

@@ -21,7 +21,6 @@ mod variable_prefix;
 use clap::{ArgMatches, Args, Command, FromArgMatches, Id};
 use proposer::{Key, Proposer, StartError};
 use proposer_journal::JournalOptions;
-use store_core::internal::offline::open_inspected;
 use store_core::{Schema, Store, StoreOptions};
 
 pub use open::OpenStore;
@@ -29,7 +28,6 @@ pub use variable_prefix::VariablePrefix;
 
 use self::flags::Flags;
 use self::variable_prefix::prefix_of;
-use crate::fields::ON_LOAD;
 use crate::prefix::Prefix;
 
 /// The default name of the admin socket.
@@ -95,7 +93,9 @@ impl StoreSettings {
     }
 
     pub(crate) fn start<S: Schema>(&self, log: impl Proposer) -> Result<Store<S>, StartError> {
-        let store = open_inspected(log, self.options.store.clone(), ON_LOAD)?;
+        let mut options = self.options.store.clone();
+        options.is_canary |= self.flags.canary;
+        let store = Store::with_options(log, options)?;
         store.set_quota(Some(u64::from(self.flags.quota_mib) << 20));
         Ok(store)
     }
@@ -104,6 +104,10 @@ impl StoreSettings {
 /// Returns the key that the program has set.
 pub(crate) const fn key_of(settings: &StoreSettings) -> Option<&Key> {
     settings.options.key.as_ref()
+}
+
+pub(crate) const fn store_options_of(settings: &StoreSettings) -> &StoreOptions {
+    &settings.options.store
 }
 
 impl Args for StoreSettings {

@@ -6,7 +6,7 @@ use std::path::Path;
 use proposer::internal::backup;
 use proposer::{Key, Replica, RestoreError, StartError, Version};
 use proposer_journal::internal::StoppedDir;
-use store_core::internal::offline::{DroppedFields, Inspection, load_inspected};
+use store_core::internal::offline::load;
 use store_core::{Schema, Snapshot};
 
 use crate::creation::SALVAGE;
@@ -24,7 +24,6 @@ pub(crate) struct Files<'a> {
 pub(crate) struct Source<S: Schema> {
     pub(crate) state: Snapshot<S>,
     pub(crate) origin: Origin,
-    pub(crate) dropped: DroppedFields,
 }
 
 pub(crate) struct Origin {
@@ -50,35 +49,35 @@ impl<'a> Files<'a> {
     pub(crate) fn read<S: Schema>(
         &self,
         at: Option<Version>,
-        inspection: Inspection,
         progress: &Progress,
     ) -> Result<Source<S>> {
         progress.show("reading the source");
         let mut journal = None;
-        let (mut origin, mut state, mut dropped) =
-            load_inspected::<S, Replayed>(inspection, |replica| {
-                let Some(dir) = &self.dir else {
-                    return self.read_backup(replica);
-                };
-                #[cfg(feature = "raft")]
-                if let Some((oldest, left_out)) =
-                    proposer_raft::internal::replay_stopped(dir, replica, at)?
-                {
-                    return Ok(Origin::new("member", oldest, Some(left_out)));
-                }
-                journal = Some(dir);
-                Ok(Origin::new(
-                    "journal",
-                    dir.replay_journal(replica, at)?,
-                    None,
-                ))
-            });
+        let (mut origin, mut state) = load::<S, Replayed>(|replica| {
+            let replica = &*replica;
+            let Some(dir) = &self.dir else {
+                return self.read_backup(replica);
+            };
+            #[cfg(feature = "raft")]
+            if let Some((oldest, left_out)) =
+                proposer_raft::internal::replay_stopped(dir, replica, at)?
+            {
+                return Ok(Origin::new("member", oldest, Some(left_out)));
+            }
+            journal = Some(dir);
+            Ok(Origin::new(
+                "journal",
+                dir.replay_journal(replica, at)?,
+                None,
+            ))
+        });
         if let (Some(dir), Err(damage)) = (journal, &origin)
             && damage.is_damage()
         {
             drop(state);
             let salvaged;
-            (salvaged, state, dropped) = load_inspected::<S, Replayed>(inspection, |replica| {
+            (salvaged, state) = load::<S, Replayed>(|replica| {
+                let replica = &*replica;
                 Ok(Origin::new(
                     "journal",
                     dir.salvage_journal(replica, at)?,
@@ -99,11 +98,7 @@ impl<'a> Files<'a> {
             advise(&error, is_salvageable, reached)
         })?;
         let Some(at) = at.filter(|at| *at != version) else {
-            return Ok(Source {
-                state,
-                origin,
-                dropped,
-            });
+            return Ok(Source { state, origin });
         };
         let nearest = if at < version { "next" } else { "newest" };
         Err(format!(

@@ -9,7 +9,7 @@ use store_core::Schema;
 use crate::halt_commands::{RescuedCommand, ResumeCommand};
 use crate::init_command::InitCommand;
 use crate::service_command::ServiceCommand;
-use crate::settings::{StoreSettings, key_of};
+use crate::settings::{StoreSettings, key_of, store_options_of};
 use crate::{command, input};
 
 /// Create and operate the service, and check its data
@@ -44,7 +44,7 @@ impl StoreCommand {
             #[cfg(feature = "postgres")]
             Self::Rescued(command) => command.run_and_exit::<S>(settings),
             Self::Service(ServiceCommand::Data(command)) => {
-                command::run_and_exit::<S>(command, key_of(settings))
+                command::run_and_exit::<S>(command, key_of(settings), store_options_of(settings))
             }
             Self::Service(command) => match settings.socket() {
                 Ok(socket) => command.run_and_exit::<S>(socket),

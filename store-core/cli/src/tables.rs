@@ -142,7 +142,7 @@ fn export<S: Schema, O: Object, F: Form<O>>(
             bytes += object.encoded_len();
             objects.push(object);
         }
-        (!objects.is_empty()).then_some(move || lines::write::<O, F>(&objects))
+        (!objects.is_empty()).then_some(move || lines::write::<S, O, F>(state, &objects))
     });
     thread::scope(|scope| {
         let mut ahead = Ahead::new(scope, 0);

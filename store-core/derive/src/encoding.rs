@@ -11,6 +11,8 @@ const NEVER_WRITTEN: &str = "the store would lose the value of this field; remov
     field from clients with `Feed::map`. If it must not be stored, write `#[serde(skip)]`";
 const NEVER_READ: &str = "the store would lose the value of this field; replace `skip_deserializing` by `default`, and give the input of \
     clients a struct of its own. If it must not be stored, write `#[serde(skip)]`";
+const FLATTENED_OPTION: &str = "a flattened `Option` silently becomes `None` if a release cannot read its value; remove `flatten`. If the \
+    table has data, also keep this struct as `Old` without `Object`, implement `From<Old>`, and add `#[object(format = 2, older(1 = Old))]`";
 
 /// Rejects a field whose encoding depends on more than its value.
 pub(crate) fn check_order(field: &Type) -> Result<()> {
@@ -36,6 +38,16 @@ pub(crate) fn check_immutable(field: &Field) -> Result<()> {
                  reads the same stored data, and change it with `tx.modify`"
             ),
         )),
+        None => Ok(()),
+    }
+}
+
+/// Rejects a flattened `Option`. serde makes it `None` after any error, so another release would misread it without noticing.
+pub(crate) fn check_flattened(field: &Field) -> Result<()> {
+    let options = serde_options(&field.attrs);
+    let flatten = options.iter().find(|option| is(option, &["flatten"]));
+    match flatten.filter(|_| key_type::last_name(&field.ty).as_deref() == Some("Option")) {
+        Some(option) => Err(Error::new_spanned(option, FLATTENED_OPTION)),
         None => Ok(()),
     }
 }

@@ -41,7 +41,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
         )
     });
     let encoding = encoding(options);
-    let older = options.format.map(|_| decode_older(&options.older));
+    let older = options.format.map(|_| decode_older(options));
     let tombstone = options.tombstone.map(|()| tombstone(declaration));
     let key_field = key.ident.as_ref().map(|name| stored_name(name, &key.attrs));
     let (key, key_type) = (&key.ident, key_type::borrowed(&key.ty));
@@ -113,6 +113,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
 /// Returns the functions that depend on whether the table has the compact or the readable encoding.
 fn encoding(options: &Options) -> TokenStream {
     let module = options.readable.map(|()| quote!(readable::));
+    let is_readable = options.readable.is_some();
     let check_decoded = options.readable.is_none().then(|| {
         quote! {
             fn check_decoded(
@@ -147,6 +148,10 @@ fn encoding(options: &Options) -> TokenStream {
 
         fn encoded_len(&self) -> usize {
             __store::__private::messagepack::#module encoded_len(self)
+        }
+
+        fn tree(&self) -> ::std::result::Result<__store::__private::Tree, __store::DecodeError> {
+            __store::__private::messagepack::tree(self, #is_readable)
         }
     }
 }
@@ -320,13 +325,18 @@ fn references(declaration: &Declaration<'_>) -> Option<(TokenStream, TokenStream
     (!references.is_empty()).then_some((list, targets))
 }
 
-fn decode_older(older: &[Older]) -> TokenStream {
+fn decode_older(Options { older, dropped, .. }: &Options) -> TokenStream {
+    let formats = older.iter().map(|it| &it.format);
+    let dropped = dropped.iter().map(|it| &it.text);
     let arms = older.iter().map(|Older { format, reader }| {
         quote_spanned! {at(reader.span())=>
             #format => ::std::result::Result::Ok(Self::try_from(__store::messagepack::decode::<#reader>(bytes)?)?),
         }
     });
     quote! {
+        const CONVERTED_FORMATS: &'static [u32] = &[#(#formats),*];
+        const DROPPED_FIELDS: &'static [&'static str] = &[#(#dropped),*];
+
         fn decode_older(
             format: u32,
             bytes: &[u8],

@@ -1,10 +1,14 @@
 //! The options in `#[object(...)]`.
 
+use proc_macro2::Span;
 use quote::ToTokens as _;
+use syn::ext::IdentExt as _;
 use syn::meta::ParseNestedMeta;
 use syn::parse::{Parse, ParseBuffer, ParseStream};
 use syn::punctuated::Punctuated;
-use syn::{Attribute, Error, LitInt, LitStr, Meta, Path, Result, Token, Type, parenthesized};
+use syn::{
+    Attribute, Error, Ident, LitInt, LitStr, Meta, Path, Result, Token, Type, parenthesized,
+};
 
 /// The options of a table.
 #[derive(Default)]
@@ -16,6 +20,7 @@ pub(crate) struct Options {
     /// The version of the encoding, if it is not the first.
     pub(crate) format: Option<u32>,
     pub(crate) older: Vec<Older>,
+    pub(crate) dropped: Vec<FieldPath>,
     /// The promise that every object comes back unchanged from its encoding.
     pub(crate) exact: Option<()>,
     /// Whether values are stored in the form that they have in JSON.
@@ -41,7 +46,32 @@ impl Parse for Older {
     }
 }
 
-const ALL: &str = "`table = \"name\"`, `index = CONSTANT`, `format = NUMBER`, `older(NUMBER = Type)`, `readable`, `exact` and `tombstone`";
+/// The stored names that lead to a field, such as `spec.email`. A step may be in quotes, and `*` stands for any key of a map.
+pub(crate) struct FieldPath {
+    pub(crate) text: String,
+    span: Span,
+}
+
+impl Parse for FieldPath {
+    fn parse(input: ParseStream<'_>) -> Result<Self> {
+        let step = |input: ParseStream<'_>| {
+            if input.parse::<Option<Token![*]>>()?.is_some() {
+                Ok("*".to_owned())
+            } else if input.peek(LitStr) {
+                Ok(input.parse::<LitStr>()?.value())
+            } else {
+                Ok(Ident::parse_any(input)?.unraw().to_string())
+            }
+        };
+        let span = input.span();
+        let steps = Punctuated::<_, Token![.]>::parse_separated_nonempty_with(input, step)?;
+        let text = Vec::from_iter(steps).join(".");
+        Ok(Self { text, span })
+    }
+}
+
+const ALL: &str = "`table = \"name\"`, `index = CONSTANT`, `format = NUMBER`, `older(NUMBER = Type)`, `dropped(field)`, \
+    `readable`, `exact` and `tombstone`";
 
 impl Options {
     /// Reads the options of a struct.
@@ -55,6 +85,10 @@ impl Options {
             attribute.parse_nested_meta(|option| options.read(&option))?;
         }
         options.check_older()?;
+        if let (Some(field), 1) = (options.dropped.first(), options.format.unwrap_or(1)) {
+            let needs = "removing a field needs a new format, so that earlier releases do not misread the objects; add `format = 2`";
+            return Err(Error::new(field.span, needs));
+        }
         Ok(options)
     }
 
@@ -81,10 +115,15 @@ impl Options {
                 number => set_once(&mut self.format, number, option),
             }
         } else if option.path.is_ident("older") {
-            let older = older(option.input);
+            let older = list(option.input);
             let needs = "write `older(NUMBER = Type)`";
             self.older
                 .extend(older.map_err(|error| Error::new(error.span(), needs))?);
+            Ok(())
+        } else if option.path.is_ident("dropped") {
+            let needs = "write `dropped(field)`, or `dropped(spec.email)` for a nested field";
+            let dropped = list(option.input).map_err(|error| Error::new(error.span(), needs));
+            self.dropped.extend(dropped?);
             Ok(())
         } else if option.path.is_ident("exact") {
             set_flag(&mut self.exact, "exact", option)
@@ -121,7 +160,7 @@ impl Options {
     }
 }
 
-fn older(input: ParseStream<'_>) -> Result<Punctuated<Older, Token![,]>> {
+fn list<T: Parse>(input: ParseStream<'_>) -> Result<Punctuated<T, Token![,]>> {
     let content;
     parenthesized!(content in input);
     Punctuated::parse_terminated(&content)

@@ -7,7 +7,9 @@ use axum::body::{Body, BodyDataStream, Bytes};
 use axum::extract::{DefaultBodyLimit, FromRequest as _, Request};
 use axum::http::StatusCode;
 use futures_util::StreamExt as _;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
+use store_core::internal::json_fields::{self, Refused, is_permutation};
 use store_core::internal::offline::excerpt;
 use store_service::internal::http_forms::BAD_REQUEST;
 use tokio::time::timeout;
@@ -22,7 +24,7 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 const LINGER_TIME: Duration = Duration::from_secs(30);
 
 /// Reads a command whose encoding may have `max` bytes.
-pub(crate) async fn read<C: DeserializeOwned>(
+pub(crate) async fn read<C: Serialize + DeserializeOwned>(
     request: Request,
     max: usize,
 ) -> Result<C, HttpError> {
@@ -32,16 +34,33 @@ pub(crate) async fn read<C: DeserializeOwned>(
     if json.len() > max && count_values(&json) > max {
         return Err(too_large(max, "values"));
     }
-    let mut request = Request::from_parts(head, json.into());
+    let mut request = Request::from_parts(head, json.clone().into());
     DefaultBodyLimit::disable().apply(&mut request);
     match Json::from_request(request, &()).await {
-        Ok(Json(command)) => Ok(command),
+        Ok(Json(command)) => check_fields(&json, &command).map(|()| command),
         Err(rejection) => Err(HttpError::coded(
             rejection.status(),
             BAD_REQUEST,
             excerpt(&rejection.body_text()),
         )),
     }
+}
+
+/// Refuses a field that the command would lose, such as a `dry_run` that this release does not know.
+fn check_fields<C: Serialize + DeserializeOwned>(
+    json: &[u8],
+    command: &C,
+) -> Result<(), HttpError> {
+    // Sending a command that cannot be serialized fails with its own error.
+    let Ok(kept) = serde_json::to_vec(command) else {
+        return Ok(());
+    };
+    let recode = |text: &[u8]| serde_json::to_vec(&serde_json::from_slice::<C>(text)?);
+    let is_same = |text: &[u8]| recode(text).is_ok_and(|it| is_permutation(&it, &kept));
+    json_fields::check(json, &kept, Refused::WithValue, &is_same).map_err(|mistake| {
+        let text = excerpt(&format!("the command was not run: {mistake}"));
+        HttpError::coded(StatusCode::UNPROCESSABLE_ENTITY, BAD_REQUEST, text)
+    })
 }
 
 async fn collect(body: Body, max: usize) -> Result<Bytes, HttpError> {

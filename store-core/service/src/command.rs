@@ -135,8 +135,8 @@ pub enum CommandError<E> {
         /// The details, for the operator.
         cause: String,
     },
-    /// The cluster cannot take the command now, for example because it has no leader, or the leader's release does not know the command.
-    /// A retry is safe.
+    /// The cluster cannot take the command now, for example because it has no leader, or the leader's release does not know the command
+    /// or one of its fields. A retry is safe.
     #[error("the command was not applied: {0}")]
     Unavailable(String),
     /// The command may have been applied, and may still be until the next election. A retry is safe only with the same ID.

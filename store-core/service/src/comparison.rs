@@ -26,7 +26,7 @@ const HASH_TIME: Duration = Duration::from_mins(10);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// What to do about a member that differs, and about an instance.
 const REPLACE: &str = "Then start a new member with an empty directory for each wrong one, and call `Raft::replace_member`";
-const RESTART: &str = "Then call `Postgres::compact_now` there, and restart each wrong one";
+const RESTART: &str = "Then run the subcommand `compact` there, and restart each wrong one";
 
 /// Checks that all members hold the same objects: after the start, and then once per `interval`. Run it on every member. It returns when
 /// the store is closed or its log has failed. On a single store, it does nothing.

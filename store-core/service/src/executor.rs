@@ -7,6 +7,7 @@ use std::any::TypeId;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use proposer::{ClusterFuture, Handler, Term};
+use store_core::__private::messagepack::unknown_field;
 use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version, WriteTx};
 
 use crate::command::{CommandOptions, TypedCommand};
@@ -19,7 +20,15 @@ use crate::receipt::Receipt;
 use crate::result::encode_result;
 
 /// The answer to a command that this release cannot decode. Clients see it, so it leaves out the error of the decoder.
-const NOT_KNOWN: &str = "the leader runs another release of the server, which does not know this command; try again after the upgrade";
+const NOT_KNOWN: &str = "the leader runs another release of the server, which does not know this command, or one of its \
+    fields; try again after the upgrade";
+
+/// The member that has made a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Local,
+    Forwarded,
+}
 
 pub(crate) struct Executor<C: TypedCommand> {
     pub(crate) store: Store<C::Schema>,
@@ -39,17 +48,26 @@ where
         let (this, term) = (Arc::clone(self), self.store.leading_term());
         let task = self
             .thread
-            .run(async move { this.execute(&request, term).await });
+            .run(async move { this.execute(&request, Origin::Local, term).await });
         task.await
             .unwrap_or_else(|error| Answer::Unknown(error.to_string()))
     }
 
     /// `term` is the one that this member led when the request arrived.
-    async fn execute(&self, request: &Request, term: Option<Term>) -> Answer {
+    async fn execute(&self, request: &Request, origin: Origin, term: Option<Term>) -> Answer {
         // A receipt counts even if this release cannot decode its command, so the error waits.
         let command = decode_value::<C>(&request.command);
+        // A command of this member has no other fields than its type.
+        let forwarded = command
+            .as_ref()
+            .ok()
+            .filter(|_| origin == Origin::Forwarded);
+        let unknown = forwarded.and_then(|command| unknown_field(&request.command, command));
         let apply = |tx: &mut WriteTx<'_, C::Schema>, sorted| {
             let command = command.as_ref().map_err(|cause| not_known(cause))?;
+            if let Some(field) = &unknown {
+                return Err(not_known(&format!("its field `{field}` is unknown")));
+            }
             caught(|| Ok(apply(command, tx, sorted, self.options.reply_bytes_max)))
                 .map_err(Answer::Failed)?
         };
@@ -148,7 +166,7 @@ where
         let (this, term) = (Arc::clone(&self), self.store.leading_term());
         let task = self.thread.spawn(async move {
             Answer::encode(&match rmp_serde::from_slice(&request) {
-                Ok(request) => this.execute(&request, term).await,
+                Ok(request) => this.execute(&request, Origin::Forwarded, term).await,
                 Err(error) => not_known(&text(&error)),
             })
         });

@@ -65,10 +65,29 @@ impl AppliedRun {
     ) -> Result<(), String> {
         let tables = &mut self.tables;
         tables.plans.clear();
-        let changes = proposal.payload.changes.events_mut();
+        let Content {
+            changes,
+            residues,
+            builds,
+            retired,
+            ..
+        } = &mut proposal.payload;
+        let changes = changes.events_mut();
+        // The residues follow once all changes are applied, so that a failure has only objects to take back.
+        let mut slots = Vec::new();
         for at in 0..changes.len() {
-            let table = changes[at].object().table();
-            let apply = &mut || apply(tables, &mut changes[at], recovering);
+            let (table, ordinal) = (changes[at].object().table(), changes[at].ordinal());
+            let is_tracked = !residues.is_empty() || tables.has_residues(ordinal);
+            let slot_of =
+                |tables: &Tables, change: &Event| tables.any(ordinal).slot_of(change.object());
+            let apply = &mut || {
+                let is_deletion = matches!(changes[at], Event::Deleted(_));
+                let before = (is_tracked && is_deletion).then(|| slot_of(tables, &changes[at]));
+                apply(tables, &mut changes[at], recovering)?;
+                let slot = before.or_else(|| is_tracked.then(|| slot_of(tables, &changes[at])));
+                slots.extend(slot.flatten().map(|slot| (at, slot)));
+                Ok(())
+            };
             if let Err(what) = indexing(table, proposal.id.version, apply) {
                 for change in changes[..at].iter().rev() {
                     undo(tables, change);
@@ -76,10 +95,17 @@ impl AppliedRun {
                 return Err(what);
             }
         }
-        let mut originals = proposal.payload.originals.iter().peekable();
-        for (at, change) in changes.iter().enumerate() {
-            let original = originals.next_if(|(of, _)| *of == at);
-            tables.track_original(change, original.map(|(_, it)| Arc::clone(it)));
+        for (at, slot) in slots {
+            let new = changes[at]
+                .added()
+                .map(|new| (new, residues.get(&at).cloned()));
+            tables.track(slot, changes[at].removed(), new);
+        }
+        if builds.is_some() {
+            tables.builds.clone_from(builds);
+        }
+        for (action, table) in retired {
+            tables.count_retired(*action, table);
         }
         if proposal.is_restore_over(self.position.epoch) {
             // Otherwise the history would keep the whole replaced state.

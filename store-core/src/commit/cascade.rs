@@ -179,6 +179,9 @@ impl Draft {
     /// Carries out the result of [`deletion`].
     fn delete(&mut self, row: Row, change: Event, body: Body) {
         self.tables.any_mut(row.ordinal).remove_from(row.slot);
+        if body.residue.is_some() {
+            self.tables.track(row.slot, Some(change.object()), None);
+        }
         self.record(change, body);
     }
 }
@@ -187,6 +190,6 @@ impl Draft {
 fn deletion(tables: &Tables, row: Row, records: &mut Records) -> Result<(Event, Body), RuleError> {
     let object = tables.object(row);
     (object.kind().check_rules)(&Checked::Delete(&object), tables)?;
-    let body = read_back::deleted(&object, records)?;
+    let body = read_back::stored(&object, tables.residue(row.slot, &object), records)?;
     Ok((Event::Deleted(object), body))
 }

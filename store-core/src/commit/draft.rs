@@ -3,7 +3,9 @@
 //! Each write takes the same steps: it stages the record of its object, checks the rules and the references, changes the table, and
 //! records the change. Only the last two change the draft, and the table refuses before it changes anything.
 
+use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::time::SystemTime;
 
@@ -15,6 +17,7 @@ use crate::commit::retired::SmallList;
 use crate::object::error::{CreateError, RuleError, UpdateError};
 use crate::object::meta::Meta;
 use crate::object::reference::ReferenceError;
+use crate::schema::builds::Builds;
 use crate::schema::changes::Changes;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
@@ -109,6 +112,14 @@ impl Draft {
         self.check(&Checked::Create(&new))?;
         self.check_targets(&new, None)?;
         self.tables.any_mut(new.ordinal()).insert(&new)?;
+        if self.tables.has_residues(new.ordinal()) {
+            let slot = self.tables.any(new.ordinal()).slot_of(&new);
+            self.tables.track(
+                slot.expect("the table has the object"),
+                None,
+                Some((&new, None)),
+            );
+        }
         Ok(self.record_write(Event::Created(new), body))
     }
 
@@ -128,8 +139,22 @@ impl Draft {
             let old = self.tables.object(Row { ordinal, slot });
             self.check_targets(&new, Some(&old))?;
         }
-        let table = self.tables.any_mut(ordinal);
-        let old = Some(table.replace_in(slot, &new, Some(given))?);
+        self.replace(slot, new, body, Some(given))
+    }
+
+    /// Like [`Draft::update`], for an object whose record is staged. It checks neither rules nor references.
+    pub(super) fn replace(
+        &mut self,
+        slot: Option<u32>,
+        new: DynObject,
+        body: Body,
+        given: Option<Version>,
+    ) -> Result<&DynObject, UpdateError> {
+        let ordinal = new.ordinal();
+        if let Some(slot) = slot.filter(|_| self.tables.has_residues(ordinal)) {
+            return self.replace_record(slot, new, body, given);
+        }
+        let old = Some(self.tables.any_mut(ordinal).replace_in(slot, &new, given)?);
         Ok(self.record_write(Event::Updated { old, new }, body))
     }
 
@@ -170,23 +195,19 @@ impl Draft {
     /// Replaces the state with a backup, including the versions and timestamps of its objects. Checks no rules.
     ///
     /// # Errors
-    /// If an index that was added to the store at run time cannot be added to the restored state, or an object cannot be deleted.
+    /// If an index that was added to the store at run time cannot be added to the restored state, or a record cannot be reproduced.
     pub(crate) fn replace_all(&mut self, saved: &Tables) -> Result<(), String> {
         let mut saved = saved.clone();
         saved.adopt_indexes(&self.tables)?;
-        let difference = self.tables.difference_to(&saved);
-        self.tables = saved;
+        let difference = self.tables.difference_in_records(&saved);
+        let replaced = mem::replace(&mut self.tables, saved);
         // The objects are only counted, because their bytes would be another copy of the state.
         let uncopied = &mut Records::default();
         for change in difference {
-            let body = match &change {
-                Event::Deleted(old) => {
-                    read_back::deleted(old, uncopied).map_err(|error| error.to_string())?
-                }
-                Event::Created(new) | Event::Updated { new, .. } => {
-                    Body::counted(new.kind(), new.body_len())
-                }
-            };
+            let owner = change.added().map_or(&replaced, |_| &self.tables);
+            let object = change.object();
+            let body = read_back::stored(object, owner.residue_of(object), uncopied);
+            let body = body.map_err(|error| error.to_string())?;
             self.record(change, body);
         }
         Ok(())
@@ -199,13 +220,20 @@ impl Draft {
         }
     }
 
-    /// Returns the new state, and the payload that leads to it.
-    pub(super) fn into_parts(self) -> (Tables, Logged) {
+    /// Returns the new state, and the payload that leads to it from `base`.
+    pub(super) fn into_parts(self, base: &Tables) -> (Tables, Logged) {
         let changes = match self.changes.into_inner() {
             Ok(one) => Changes::new(one, self.bytes),
             Err(many) => Changes::new(many.into_vec(), self.bytes),
         };
-        let payload = Logged::written(changes, self.added, self.records);
+        let is_new = |list: &&Arc<Builds>| {
+            !base
+                .builds
+                .as_ref()
+                .is_some_and(|old| Arc::ptr_eq(old, list))
+        };
+        let builds = self.tables.builds.as_ref().filter(is_new).cloned();
+        let payload = Logged::written(changes, self.added, self.records, builds);
         (self.tables, payload)
     }
 
@@ -223,7 +251,7 @@ impl Draft {
     }
 
     /// Records a creation or an update, and returns its object.
-    fn record_write(&mut self, change: Event, body: Body) -> &DynObject {
+    pub(super) fn record_write(&mut self, change: Event, body: Body) -> &DynObject {
         if !self.tables.plans.is_empty() {
             self.revise_plans(&change);
         }
@@ -234,12 +262,12 @@ impl Draft {
     /// Records a change that the tables have.
     pub(super) fn record(&mut self, change: Event, body: Body) {
         let kind = change.object().kind();
-        let size = Growth::of_body(kind, body.len());
-        self.bytes += size.len();
-        if change.added().is_some() {
-            self.added = self.added + size;
+        self.bytes += body.change_len(kind);
+        if let Some(new) = change.added() {
+            // The size of the state counts each object with its own encoding.
+            let own_len = body.residue.as_ref().map_or(body.len(), |_| new.body_len());
+            self.added = self.added + Growth::of_body(kind, own_len);
         }
-        self.tables.track_original(&change, None);
         self.records.push(body);
         self.changes.push(change);
         debug_assert!(

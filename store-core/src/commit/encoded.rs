@@ -37,7 +37,7 @@ pub(super) fn decode(
         for &Proposal { id, epoch, payload } in part {
             read_ahead::of_queue(&evicted, |changes| changes, objects_to_drop);
             catch(|| drop(evicted.pop_front()));
-            let Ok(payload) = Content::decode(schema, payload, |_, _| {}) else {
+            let Ok(payload) = Content::decode(schema, payload) else {
                 break;
             };
             decoded.push(Proposal { id, epoch, payload });

@@ -5,7 +5,6 @@
 use crate::commit::draft::Draft;
 use crate::object::error::RuleError;
 use crate::object::meta::Meta;
-use crate::schema::event::Event;
 use crate::schema::read_back;
 use crate::schema::row::Row;
 
@@ -16,10 +15,8 @@ impl Draft {
         let mark = Meta::expiring(self.setting.version, old.meta().created);
         let mut new = old.with_meta(mark).map_err(RuleError::new)?;
         let body = read_back::written(&mut new, &mut self.records)?;
-        let table = self.tables.any_mut(row.ordinal);
-        let replaced = table.replace_in(Some(row.slot), &new, None);
-        let old = Some(replaced.map_err(RuleError::new)?);
-        self.record(Event::Updated { old, new }, body);
+        self.replace(Some(row.slot), new, body, None)
+            .map_err(RuleError::new)?;
         Ok(())
     }
 }

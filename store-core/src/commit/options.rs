@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 use proposer::{Epoch, LogPosition, Term, Version};
 
 use crate::commit::timer::{Operation, Timer};
+use crate::schema::program::KEPT_BY_VARIABLE;
 
 /// The greatest epoch taken from the clock. Leaves room for restores to count on, up to the 2^63 that a checkpoint may have.
 const EPOCH_BY_CLOCK_MAX: u64 = EPOCH_END - (1 << 32);
@@ -59,6 +60,14 @@ pub struct StoreOptions {
     ///
     /// Runs on the writers' threads, so it must be fast, and must not panic. Other transactions do not wait for it.
     pub observer: Option<Arc<dyn Fn(Operation, Duration) + Send + Sync>>,
+    /// Stored fields that this build may ignore, such as `job.spec.email`. It keeps their values. Set it after you have
+    /// [reverted](crate::guides::changing_a_table#going-back) the change that added them.
+    ///
+    /// Default: the list in the environment variable `STATEHOUSE_KEEP_FIELDS`, separated by commas.
+    pub kept_fields: Vec<String>,
+    /// Whether this process only tries a new release. It then never makes the first write of a table or a format, so the previous release
+    /// can always return. Default: false.
+    pub is_canary: bool,
 }
 
 /// The limits of a whole transaction, of each cascade in it, of a transaction that a batch fills, and of a portion of deletions.
@@ -87,6 +96,8 @@ impl Default for StoreOptions {
             wedge_timeout: Duration::from_secs(30),
             clock: Arc::new(SystemTime::now),
             observer: None,
+            kept_fields: KEPT_BY_VARIABLE.clone(),
+            is_canary: false,
         }
     }
 }
@@ -200,6 +211,8 @@ impl fmt::Debug for StoreOptions {
             .field("history_bytes_max", &self.history_bytes_max)
             .field("attempts_max", &self.attempts_max)
             .field("wedge_timeout", &self.wedge_timeout)
+            .field("kept_fields", &self.kept_fields)
+            .field("is_canary", &self.is_canary)
             .finish_non_exhaustive()
     }
 }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 
 use proposer::DecodeError;
 
-use crate::object::codec::purpose::meets_stowed;
+use crate::object::purpose::meets_stowed;
 use crate::schema::changes::Changes;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;

@@ -81,7 +81,7 @@ fn total(tables: &Tables) -> Growth {
     let of_share = |share| {
         let mut sum = Growth::default();
         for table in tables.iter() {
-            table.scan(share, &mut |object| sum = sum + Growth::of(&object));
+            table.scan(share, &mut |_, object| sum = sum + Growth::of(&object));
         }
         sum
     };

@@ -26,7 +26,6 @@ use proposer::{LogPosition, Version};
 use watch_queue::{Position, PublishError, Queue};
 
 pub(crate) use self::admission::{Locked, PlaceInLine};
-pub(crate) use self::applying::Incoming;
 use crate::commit::effects::{AfterStep, Effects};
 use crate::commit::loan::Loan;
 use crate::commit::options::StoreOptions;
@@ -36,10 +35,9 @@ use crate::commit::standing::Standing;
 use crate::commit::state_size::StateSize;
 use crate::commit::unread::{BuffersOf, Note, Unread, retain_unread};
 use crate::commit::writer_lock::WriterLock;
-use crate::saved::inspection::FirstBackup;
-use crate::saved::unchecked::Unchecked;
 use crate::schema::def::SchemaDef;
 use crate::schema::event::Event;
+use crate::schema::program::Program;
 use crate::schema::tables::Tables;
 use crate::view::snapshot::{AnySnapshot, Root};
 use crate::wait::position::Epochs;
@@ -77,9 +75,7 @@ pub(crate) struct StoreState {
     relay: Arc<Relay>,
     /// Changed only under `committing`.
     pub(crate) size: Arc<StateSize>,
-    pub(crate) unchecked: Unchecked,
-    /// Only `store-cli` asks for it.
-    pub(crate) first_backup: Option<FirstBackup>,
+    pub(crate) program: Program,
     /// Cleared under `committing`.
     is_opening: AtomicBool,
     /// Whether the log has yet to deliver what others had committed before its start. Cleared under `committing`.
@@ -93,8 +89,6 @@ impl StoreState {
             tables: Tables::new(schema.kinds()),
         });
         let pipeline = Pipeline::new(Arc::clone(&root), &options);
-        let unchecked = Unchecked::default();
-        unchecked.pass(Version::ZERO);
         Self {
             schema,
             writer_lock: WriterLock::new(options.wedge_timeout),
@@ -111,8 +105,7 @@ impl StoreState {
             unread: Mutex::new(Unread::default()),
             packer: Mutex::new(Packer::new()),
             relay: Arc::default(),
-            unchecked,
-            first_backup: None,
+            program: Program::new(schema, options.kept_fields.clone(), options.is_canary),
             is_opening: AtomicBool::new(true),
             is_catching_up: AtomicBool::new(false),
             options,

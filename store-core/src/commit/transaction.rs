@@ -8,6 +8,7 @@ use proposer::{
 };
 
 use crate::commit::draft::{Draft, Setting};
+use crate::commit::first_write::Leader;
 use crate::commit::pipeline::{Base, Role};
 use crate::commit::store_state::{Locked, StoreState};
 use crate::commit::timer::{Operation, Timer};
@@ -24,6 +25,7 @@ pub(crate) struct OpenTransaction<'a> {
     _timer: Option<Timer<'a>>,
     shared: &'a StoreState,
     proposer: &'a dyn Proposer,
+    is_durable: bool,
     base: Base,
     /// The epoch that the transaction begins, if any.
     new_epoch: Option<Epoch>,
@@ -56,6 +58,7 @@ impl<'a> OpenTransaction<'a> {
             _timer: shared.options.timer(Operation::Transaction),
             shared,
             proposer,
+            is_durable: log.encodes_payloads,
             draft: Draft::new(base.root.tables.clone(), setting, records),
             base,
             new_epoch: None,
@@ -150,9 +153,19 @@ impl<'a> OpenTransaction<'a> {
     }
 
     /// Keeps the writer lock to the end, so that proposals reach the log in version order.
-    fn submit(self, caller: Caller) -> Result<(Pending<(), ()>, Option<Turn>), AbortReason> {
+    fn submit(mut self, caller: Caller) -> Result<(Pending<(), ()>, Option<Turn>), AbortReason> {
         let (shared, Setting { version, usage, .. }) = (self.shared, self.draft.setting);
-        let (tables, mut payload) = self.draft.into_parts();
+        let base = &self.base.root.tables;
+        if self.base.role.term().is_ok() {
+            let leader = Leader {
+                program: &shared.program,
+                cluster: self.proposer.cluster(),
+                is_durable: self.is_durable,
+            };
+            leader.check_formats(&self.draft, base)?;
+            leader.list_build(&mut self.draft, base);
+        }
+        let (tables, mut payload) = self.draft.into_parts(base);
         // Measuring visits the old objects, so it comes before the pipeline is locked.
         let (changes, added) = (&mut payload.content.changes, payload.content.added);
         let growth = shared.size.measure(changes, added);

@@ -2,8 +2,7 @@
 //!
 //! Their unique indexes accept duplicates, so that [`flaws`] can list all of them.
 
-mod excerpt;
-mod inspected;
+mod records;
 mod rules;
 
 use std::io;
@@ -11,22 +10,25 @@ use std::sync::Arc;
 
 use proposer::{DecodeError, LogPosition, Replica, RestoreError};
 
-pub use self::excerpt::excerpt;
-pub use self::inspected::{dropped_from_first_backup, load_inspected, open_inspected};
+pub use self::records::{
+    UnknownFields, admit, read, record_with_unknown_fields, replacing, retired, rewrite,
+    unknown_fields,
+};
 pub use self::rules::{check_created, check_updated};
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
 use crate::engine::Table;
-use crate::object::codec::purpose;
+pub use crate::object::excerpt::excerpt;
 use crate::object::key::KeyBuf;
+use crate::object::purpose;
 use crate::object::query::Query;
 use crate::object::{self, Object, fnv, with_buffer};
-pub use crate::saved::inspection::{DroppedFields, FindDropped, Inspection, Recode};
-use crate::saved::unchecked::Unchecked;
+use crate::saved::loaded::Loaded;
 use crate::schema::Schema;
+pub use crate::schema::decoded::Decoded;
 use crate::schema::dyn_object::DynObject;
+pub use crate::schema::formats::parse as parse_formats;
 use crate::schema::kind_def::{KindDef, Uniqueness};
-use crate::schema::tables::Tables;
 use crate::view::read::Read as _;
 use crate::view::snapshot::{AnySnapshot, Root, Snapshot};
 
@@ -58,14 +60,13 @@ pub fn load<S: Schema, T>(read: impl FnOnce(Arc<dyn Replica>) -> T) -> (T, Snaps
 /// If two objects have the same primary key, or a key is too long.
 pub fn build<S: Schema>(
     position: LogPosition,
-    kinds: &[Vec<DynObject>],
+    kinds: &[Vec<Decoded>],
 ) -> Result<Snapshot<S>, String> {
-    let tables = Tables::filled(
-        S::def().kinds(),
-        kinds,
-        position.version,
-        Uniqueness::Relaxed,
-    )?;
+    let mut loaded = Loaded::new(S::def());
+    for decoded in kinds.iter().flatten() {
+        loaded.add_object(decoded.object.clone(), decoded.residue.clone());
+    }
+    let tables = loaded.into_tables(position.version, Uniqueness::Relaxed)?;
     let root = Arc::new(Root { position, tables });
     Ok(Snapshot::of(AnySnapshot::new(root)))
 }
@@ -73,9 +74,9 @@ pub fn build<S: Schema>(
 /// Writes a checkpoint.
 ///
 /// # Errors
-/// If `out` fails, or an object could not be read back.
+/// If `out` fails.
 pub fn save<S: Schema>(state: &Snapshot<S>, out: &mut dyn io::Write) -> io::Result<LogPosition> {
-    crate::saved::save(&state.any.root, &Unchecked::default(), out, &mut |_| {})
+    crate::saved::save(&state.any.root, out, &mut |_| {})
 }
 
 /// Returns the key of a store's log.
@@ -84,32 +85,18 @@ pub fn log_key<S: Schema>(store: &crate::Store<S>) -> Option<proposer::Key> {
     store.core.proposer.key()
 }
 
+/// Returns the build of a store, and its formats.
+#[must_use]
+pub fn program<S: Schema>(store: &crate::Store<S>) -> (u64, Vec<u8>) {
+    (store.core.shared.build(), store.core.shared.formats())
+}
+
 /// Verifies the checksums of a checkpoint.
 ///
 /// # Errors
 /// If it is damaged.
 pub fn verify(saved: &mut dyn io::Read) -> Result<(), RestoreError> {
     crate::saved::verify(saved)
-}
-
-/// Returns the size of the first `MessagePack` value without the values in it, and their number if it has any. `None` if it is cut off.
-#[must_use]
-pub fn messagepack_head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
-    object::nesting::head(bytes)
-}
-
-/// Returns the size of the header, if the first `MessagePack` value is a stowed one.
-#[cfg(feature = "derive")]
-#[must_use]
-pub fn stowed_header(bytes: &[u8]) -> Option<usize> {
-    object::codec::messagepack::extension::header_len(bytes)
-}
-
-/// Whether two encodings have each byte equally often, so that the order of a `HashMap` does not count. Two values that only swap their
-/// places pass, too.
-#[must_use]
-pub fn is_permutation(one: &[u8], other: &[u8]) -> bool {
-    object::distance(one, other) == 0
 }
 
 /// Returns the position of a state.

@@ -8,6 +8,5 @@ pub(crate) mod fragile;
 pub mod messagepack;
 #[cfg(feature = "derive")]
 mod plain;
-pub(crate) mod purpose;
 #[cfg(feature = "derive")]
 pub(crate) mod stowed;

@@ -4,6 +4,7 @@ use proposer::DecodeError;
 
 use crate::object::codec::findings::Findings;
 use crate::object::error::RuleError;
+use crate::object::fit::tree::Tree;
 use crate::object::with_buffer;
 
 /// How the objects of a table are stored in the log and in checkpoints. `#[derive(Object)]` implements this trait, too.
@@ -36,9 +37,17 @@ pub trait Encoding: Sized {
     #[doc(hidden)]
     const IS_DERIVED: bool = false;
 
-    /// Set by the derive: the stored name of the primary key, by which an error names an object that cannot be decoded.
+    /// Set by the derive: the stored name of the primary key.
     #[doc(hidden)]
     const KEY_FIELD: &'static str = "";
+
+    /// Set by the derive: the earlier formats that have a struct of their own.
+    #[doc(hidden)]
+    const CONVERTED_FORMATS: &'static [u32] = &[];
+
+    /// Set by the derive: the paths of the fields that records of earlier formats may lose.
+    #[doc(hidden)]
+    const DROPPED_FIELDS: &'static [&'static str] = &[];
 
     /// Appends the encoded object. It must include [`Object::meta`](crate::Object::meta); [`Meta::encode`](crate::Meta::encode) is one way.
     fn encode(&self, out: &mut Vec<u8>);
@@ -106,6 +115,12 @@ pub trait Encoding: Sized {
     #[doc(hidden)]
     fn content_hash(&self) -> Option<u128> {
         None
+    }
+
+    /// Set by the derive: returns the object as serde shows it.
+    #[doc(hidden)]
+    fn tree(&self) -> Result<Tree, DecodeError> {
+        Err("only a derived table shows its fields".into())
     }
 }
 

@@ -3,9 +3,12 @@
 use std::any::Any;
 use std::fmt;
 
+use proposer::DecodeError;
+
 use crate::object::codec::findings::Findings;
 use crate::object::encoding::Encoding;
 use crate::object::error::RuleError;
+use crate::object::fit::tree::Tree;
 use crate::object::key::KeyBuf;
 use crate::object::meta::Meta;
 use crate::object::{Object, key_text};
@@ -34,6 +37,8 @@ pub(crate) trait Erased: Any + fmt::Debug {
     fn check_decoded(&self, decoded: Option<&dyn Any>) -> Result<(), RuleError>;
 
     fn content_hash(&self) -> Option<u128>;
+
+    fn tree(&self) -> Result<Tree, DecodeError>;
 }
 
 impl<O: Object> Erased for O {
@@ -75,5 +80,9 @@ impl<O: Object> Erased for O {
 
     fn content_hash(&self) -> Option<u128> {
         Encoding::content_hash(self)
+    }
+
+    fn tree(&self) -> Result<Tree, DecodeError> {
+        Encoding::tree(self)
     }
 }

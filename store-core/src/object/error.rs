@@ -63,7 +63,7 @@ struct Unwritable {
 /// A stored object has a format that this program knows, but cannot be decoded.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the data does not fit its type (see \"Unreadable objects\" in store-core's guide \"Changing a table\"): {at}an object of table \
+    "the data does not fit its type (see store-core's guide \"Unreadable objects\"): {at}an object of table \
      `{table}` cannot be read: {cause}"
 )]
 pub(crate) struct Unreadable {

@@ -6,11 +6,14 @@ pub(crate) mod compound;
 pub(crate) mod encoding;
 pub(crate) mod erased;
 pub(crate) mod error;
+pub(crate) mod excerpt;
+pub(crate) mod fit;
 pub(crate) mod fnv;
 pub(crate) mod index;
 pub(crate) mod key;
 pub(crate) mod meta;
 pub(crate) mod nesting;
+pub(crate) mod purpose;
 pub(crate) mod query;
 pub(crate) mod reference;
 #[cfg(feature = "derive")]

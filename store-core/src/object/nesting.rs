@@ -60,6 +60,7 @@ impl Nesting {
 }
 
 /// Returns the size of the first value without the values in it, and their number if it counts as a level. `None` if it is cut off.
+#[inline]
 pub(crate) fn head(bytes: &[u8]) -> Option<(usize, Option<usize>)> {
     let (&marker, rest) = bytes.split_first()?;
     let number = |size: usize| {

@@ -10,11 +10,10 @@ use proposer::{Epoch, Key, RestoreError, Version};
 use crate::saved::digest::Digest;
 use crate::saved::load;
 use crate::saved::loaded::Keep;
-use crate::schema::codec::Record;
+use crate::schema::Schema;
 use crate::schema::def::SchemaDef;
-use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::Uniqueness;
-use crate::schema::{Schema, read_back};
+use crate::schema::program::{KEPT_BY_VARIABLE, Program};
 use crate::view::snapshot::{AnySnapshot, Root};
 
 /// A description of a backup. Saving and [checking](check_backup) a backup return the same report.
@@ -91,28 +90,20 @@ fn check(
     from: &mut dyn Read,
     key: Option<&Key>,
 ) -> Result<BackupReport, RestoreError> {
-    let (state, is_encrypted) = read_backup(schema, from, key, &|object, _| Some(object))?;
+    let (mut state, is_encrypted) = read_backup(schema, from, key, &Some)?;
+    Program::new(schema, KEPT_BY_VARIABLE.clone(), false).admit(&mut state.tables)?;
     let state = AnySnapshot::new(Arc::new(state));
     Ok(BackupReport::of(schema, &state, is_encrypted))
 }
-
-/// Gets an object and its record, and returns the object to keep in its place.
-type Filter<'a> = &'a (dyn Fn(DynObject, &Record<'_>) -> Option<DynObject> + Sync);
 
 /// Returns the state in a backup, and whether that is encrypted. It has the objects that `keep` returns.
 pub(crate) fn read_backup(
     schema: &'static SchemaDef,
     from: &mut dyn Read,
     key: Option<&Key>,
-    keep: Filter<'_>,
+    keep: Keep<'_>,
 ) -> Result<(Root, bool), RestoreError> {
     backup::read(from, key, |saved| {
-        let keep: Keep<'_> = &|object, record| Ok(keep(as_logged(&object)?, record));
         load(schema, saved, keep, Uniqueness::Enforced)
     })
-}
-
-/// Returns a saved object as other replicas will decode it from the log.
-pub(crate) fn as_logged(object: &DynObject) -> Result<DynObject, RestoreError> {
-    read_back::converted(object).map_err(|error| RestoreError::Object(error.to_string()))
 }

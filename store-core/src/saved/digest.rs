@@ -3,9 +3,9 @@
 use std::fmt;
 
 use crate::engine::Share;
-use crate::object::codec::purpose::{self, Purpose};
 use crate::object::fnv;
 use crate::object::key::KeyBuf;
+use crate::object::purpose::{self, Purpose};
 use crate::schema::Schema;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
@@ -124,7 +124,7 @@ fn table_sums(tables: &Tables, order: Order) -> impl Iterator<Item = u128> {
     tables.iter().enumerate().map(move |(ordinal, table)| {
         tables.digest(ordinal, || {
             let (mut sum, mut form) = (0_u128, Vec::new());
-            table.scan(Share::ALL, &mut |object| {
+            table.scan(Share::ALL, &mut |_, object| {
                 // A sum does not depend on the order of the objects.
                 sum = sum.wrapping_add(hash_object(&object, order, &mut form));
             });

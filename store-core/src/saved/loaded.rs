@@ -1,30 +1,39 @@
-//! Collects the objects of a checkpoint while it is read. Of an object that is there in two formats, it takes the newest that it can read.
+//! Collects the records of a state, and builds its tables. Of an object that a checkpoint has in two formats, it takes the newest that it
+//! can read.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use proposer::{DecodeError, RestoreError};
+use proposer::{DecodeError, Version};
 
-use crate::schema::codec::{Record, UnknownTable, read_marked, read_record};
+use crate::schema::builds::Builds;
+use crate::schema::codec::{Item, Record, UnknownTable, read_record};
+use crate::schema::decoded::Decoded;
 use crate::schema::def::SchemaDef;
 use crate::schema::dyn_object::DynObject;
-use crate::schema::originals::{Original, Originals};
-use crate::schema::read_back;
+use crate::schema::framing::Action;
+use crate::schema::kind_def::Uniqueness;
+use crate::schema::residue::Residue;
+use crate::schema::tables::Tables;
 
-/// Gets a decoded object and its record, and returns the object to keep in its place, if any.
+/// Gets a decoded object, and returns the object to keep in its place, if any. That one must have the same encoding.
 ///
 /// It runs on the thread that has decoded the object, which then reuses the freed memory.
-pub(crate) type Keep<'a> =
-    &'a (dyn Fn(DynObject, &Record<'_>) -> Result<Option<DynObject>, RestoreError> + Sync);
+pub(crate) type Keep<'a> = &'a (dyn Fn(DynObject) -> Option<DynObject> + Sync);
 
-pub(super) struct Loaded<'a> {
+pub(crate) struct Loaded<'a> {
     schema: &'a SchemaDef,
     /// The objects of each kind.
-    pub(super) kinds: Vec<Vec<DynObject>>,
-    pub(super) originals: Originals,
+    kinds: Vec<Vec<DynObject>>,
+    /// For each kind, the residues with the positions of their objects.
+    residues: Vec<Vec<(usize, Versioned)>>,
+    /// Has only the list of builds, and the counts of retired tables.
+    rest: Tables,
     /// The records that the second section repeats. They are not decoded yet, because this release may lack the code for their format.
     repeated: VecDeque<Box<[u8]>>,
 }
+
+/// A residue with the version of its object, which is no longer in the processor's cache when the tables are built.
+type Versioned = (Version, Residue);
 
 /// A record cannot be decoded.
 #[derive(Debug, thiserror::Error)]
@@ -36,29 +45,56 @@ pub(super) struct BadRecord {
 }
 
 /// A record of the first section.
-pub(super) enum Decoded {
-    /// An object, with its record if that has an earlier format.
-    Object(DynObject, Option<Arc<Original>>),
+pub(super) enum Entry {
+    Object(DynObject, Option<Versioned>),
     Repeated(Box<[u8]>),
-    /// Its table is retired, or the reader does not keep it.
+    Retired(&'static str),
+    Builds(Box<Builds>),
+    /// The reader does not keep it.
     Dropped,
 }
 
+impl Loaded<'static> {
+    /// Builds the tables of a state with this version.
+    ///
+    /// # Errors
+    /// Like [`Tables::filled`].
+    pub(crate) fn into_tables(
+        self,
+        version: Version,
+        uniqueness: Uniqueness,
+    ) -> Result<Tables, String> {
+        let mut tables = Tables::filled(self.schema.kinds(), &self.kinds, version, uniqueness)?;
+        for (objects, residues) in self.kinds.iter().zip(self.residues) {
+            for (position, residue) in residues {
+                tables.attach(position, &objects[position], residue);
+            }
+        }
+        (tables.builds, tables.retired) = (self.rest.builds, self.rest.retired);
+        Ok(tables)
+    }
+}
+
 impl<'a> Loaded<'a> {
-    pub(super) fn new(schema: &'a SchemaDef) -> Self {
+    pub(crate) fn new(schema: &'a SchemaDef) -> Self {
         Self {
             schema,
             kinds: vec![Vec::new(); schema.kinds().len()],
-            originals: Originals::default(),
+            residues: vec![Vec::new(); schema.kinds().len()],
+            rest: Tables::new(&[]),
             repeated: VecDeque::new(),
         }
     }
 
+    pub(crate) fn add_object(&mut self, object: DynObject, residue: Option<Residue>) {
+        self.add(Entry::with_residue(object, residue));
+    }
+
     /// Adds the records of a frame of the first section, and returns their number.
-    pub(super) fn add_frame(&mut self, records: Vec<Decoded>) -> u64 {
-        let count = records.len() as u64;
-        for record in records {
-            self.add(record);
+    pub(super) fn add_frame(&mut self, entries: Vec<Entry>) -> u64 {
+        let count = entries.len() as u64;
+        for entry in entries {
+            self.add(entry);
         }
         count
     }
@@ -80,17 +116,12 @@ impl<'a> Loaded<'a> {
     fn read_repetition(&mut self, records: &mut &[u8], keep: Keep<'_>) -> Result<(), DecodeError> {
         let first = self.repeated.pop_front();
         let first = first.ok_or("its second section has too many objects")?;
-        let older = read_record(self.schema, &mut &*first)?;
-        let newer = read_record(self.schema, records)?;
-        let Some((older, newer)) = older.zip(newer) else {
-            // The table is retired.
-            return Ok(());
+        let (older, _) = read_record(self.schema, &mut &*first)?;
+        let readable = match read_record(self.schema, records)? {
+            (Item::Object(newer), _) if newer.format > newer.kind.format => older,
+            (newer, _) => newer,
         };
-        let known = newer.kind.format;
-        let readable = if newer.format <= known { newer } else { older };
-        let original = if newer.format < known { newer } else { older };
-        let object = keep(read_back::decode(readable)?, &readable)?;
-        self.add(Decoded::of(object, original));
+        self.add(Entry::of(readable, keep)?);
         Ok(())
     }
 
@@ -98,26 +129,40 @@ impl<'a> Loaded<'a> {
         !self.repeated.is_empty()
     }
 
-    fn add(&mut self, record: Decoded) {
-        match record {
-            Decoded::Object(object, original) => {
-                if let Some(original) = original {
-                    self.originals.put(object.ordinal(), original);
-                }
-                self.kinds[object.ordinal()].push(object);
+    fn add(&mut self, entry: Entry) {
+        match entry {
+            Entry::Object(object, residue) => {
+                let objects = &mut self.kinds[object.ordinal()];
+                self.residues[object.ordinal()].extend(residue.map(|it| (objects.len(), it)));
+                objects.push(object);
             }
-            Decoded::Repeated(record) => self.repeated.push_back(record),
-            Decoded::Dropped => {}
+            Entry::Repeated(record) => self.repeated.push_back(record),
+            Entry::Retired(table) => self.rest.count_retired(Action::Create, table),
+            Entry::Builds(builds) => self.rest.builds = Some(builds.into()),
+            Entry::Dropped => {}
         }
     }
 }
 
-impl Decoded {
-    fn of(object: Option<DynObject>, record: Record<'_>) -> Self {
-        object.map_or(Self::Dropped, |object| {
-            let original = record.to_original(&object);
-            Self::Object(object, original)
-        })
+impl Entry {
+    fn of(item: Item<'_>, keep: Keep<'_>) -> Result<Self, DecodeError> {
+        match item {
+            Item::Object(record) => Self::of_object(record, keep),
+            Item::Retired(table) => Ok(Self::Retired(table)),
+            Item::Builds(builds) => Ok(Self::Builds(builds)),
+        }
+    }
+
+    fn of_object(record: Record<'_>, keep: Keep<'_>) -> Result<Self, DecodeError> {
+        let Decoded {
+            object, residue, ..
+        } = Decoded::read(record)?;
+        Ok(keep(object).map_or(Self::Dropped, |object| Self::with_residue(object, residue)))
+    }
+
+    fn with_residue(object: DynObject, residue: Option<Residue>) -> Self {
+        let residue = residue.map(|it| (object.meta().version, it));
+        Self::Object(object, residue)
     }
 }
 
@@ -126,7 +171,7 @@ pub(super) fn decode_frame(
     schema: &SchemaDef,
     mut frame: &[u8],
     keep: Keep<'_>,
-) -> Result<Vec<Decoded>, DecodeError> {
+) -> Result<Vec<Entry>, DecodeError> {
     let mut records = Vec::new();
     while !frame.is_empty() {
         let before = records.len() as u64;
@@ -138,14 +183,11 @@ pub(super) fn decode_frame(
             BadRecord { before, cause }.into()
         };
         let start = frame;
-        let (record, is_repeated) = read_marked(schema, &mut frame).map_err(locate)?;
-        records.push(match record {
-            _ if is_repeated => Decoded::Repeated(start[..start.len() - frame.len()].into()),
-            None => Decoded::Dropped,
-            Some(record) => {
-                let object = read_back::decode(record).map_err(locate)?;
-                Decoded::of(keep(object, &record)?, record)
-            }
+        let (item, is_repeated) = read_record(schema, &mut frame).map_err(locate)?;
+        records.push(if is_repeated {
+            Entry::Repeated(start[..start.len() - frame.len()].into())
+        } else {
+            Entry::of(item, keep).map_err(locate)?
         });
     }
     Ok(records)

@@ -1,19 +1,15 @@
 //! Checkpoints: a whole snapshot, encoded as bytes.
 //!
 //! A checkpoint consists of a [header](saved_header), frames of about a megabyte, each with its length
-//! and checksum, and an empty frame followed by the number of objects. The frames contain the records of the schema, one after
+//! and checksum, and an empty frame followed by the number of records. The frames contain the records of the schema, one after
 //! the other. With the orchestration schema, they form one `StoreSnapshot` message.
 //!
-//! While a table has only objects that were converted from an earlier format, the frames contain their
-//! [originals](crate::schema::originals), with a mark. A second section of the same form then follows, with the converted objects in the
-//! same order. Release 0.2.2 stops before it.
+//! Release 0.2 also wrote a second section of the same form, which repeats the marked records of the first one in a later format.
 
 pub(crate) mod check;
 pub(crate) mod digest;
-pub(crate) mod inspection;
 pub(crate) mod loaded;
 pub(crate) mod progress;
-pub(crate) mod unchecked;
 
 use std::io::{self, BufRead as _, Read, Write};
 use std::{iter, thread};
@@ -22,17 +18,12 @@ use proposer::internal::ahead::Ahead;
 use proposer::internal::saved_header;
 use proposer::{DecodeError, LogPosition, RestoreError, Version};
 
-use crate::object::error::RuleError;
 use crate::saved::loaded::{BadRecord, Keep, Loaded, decode_frame};
 use crate::saved::progress::{Progress, Tell};
-use crate::saved::unchecked::Unchecked;
-use crate::schema::codec::Record;
 use crate::schema::def::SchemaDef;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::Uniqueness;
-use crate::schema::originals::Originals;
 use crate::schema::read_back;
-use crate::schema::tables::Tables;
 use crate::view::snapshot::Root;
 
 /// Size of the header of a frame: length and checksum.
@@ -49,106 +40,53 @@ const FRAMES_UNTHREADED: usize = 8;
 /// Writes a snapshot.
 ///
 /// # Errors
-/// If writing to `out` fails, or an object could not be read back.
+/// If writing to `out` fails, or the record of an object cannot be reproduced.
 pub(crate) fn save(
     Root { position, tables }: &Root,
-    unchecked: &Unchecked,
     out: &mut dyn Write,
     tell: Tell<'_>,
 ) -> io::Result<LogPosition> {
     saved_header::write(*position, out)?;
-
-    let are_checked = unchecked.has_none_at(position.version);
-    let write = |object: &DynObject, frame: &mut Vec<u8>| {
-        read_back::write_record(object, are_checked, frame).map(|()| true)
-    };
-    let originals = originals_to_save(tables);
-    let original = |object: &DynObject| originals.get(object.ordinal(), || object.key());
     let mut progress = Progress {
         objects: 0,
         bytes: saved_header::SIZE as u64,
         objects_total: tables.objects() as u64,
     };
-    let mut report = |objects: u64, bytes: usize| {
-        progress.objects = progress.objects.max(objects);
-        progress.bytes += bytes as u64;
-        tell(progress);
-    };
-    write_section(tables, out, &mut report, &|object, frame| {
-        let Some(original) = original(object) else {
-            return write(object, frame);
-        };
-        Record::of_original(object.kind(), original).write_repeated(frame);
-        Ok(true)
-    })?;
-    if !originals.is_empty() {
-        write_section(tables, out, &mut report, &|object, frame| {
-            original(object).map_or(Ok(false), |_| write(object, frame))
-        })?;
-    }
-    unchecked.pass(position.version);
-    Ok(*position)
-}
-
-/// Returns the originals of each table in which all objects have one.
-///
-/// Leaves out records that this program would not read any more, or whose frame could not name their format.
-fn originals_to_save(tables: &Tables) -> Originals {
-    let mut originals = tables.originals.clone();
-    originals.retain(&|ordinal, len, first| {
-        let kind = tables.kinds()[ordinal];
-        if len != tables.any(ordinal).len() || kind.framing.is_some() {
-            return false;
-        }
-        let object = read_back::decode(Record::of_original(kind, first));
-        object.is_ok_and(|object| read_back::write_record(&object, false, &mut Vec::new()).is_ok())
-    });
-    originals
-}
-
-/// Appends the record of an object to a frame. Returns false if the section has none for this object.
-type WriteRecord<'a> = &'a dyn Fn(&DynObject, &mut Vec<u8>) -> Result<bool, RuleError>;
-
-/// Writes frames of records, and their end. `report` gets the number of records so far, and the bytes since its last call.
-fn write_section(
-    tables: &Tables,
-    out: &mut dyn Write,
-    report: &mut dyn FnMut(u64, usize),
-    write_record: WriteRecord<'_>,
-) -> io::Result<()> {
     let mut frame = Vec::with_capacity(FRAME_BYTES + FRAME_BYTES / 4);
-    let mut records = 0_u64;
-    let mut add = |object: DynObject| {
-        let is_written = write_record(&object, &mut frame);
-        records += u64::from(
-            is_written.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?,
-        );
+    if let Some(builds) = &tables.builds {
+        builds.write(&mut frame);
+    }
+    let mut add = |slot, object: DynObject| {
+        let written = read_back::write_record(&object, tables.residue(slot, &object), &mut frame);
+        written.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+        progress.objects += 1;
         if frame.len() >= FRAME_BYTES {
             write_frame(&frame, out)?;
-            report(records, FRAME_HEADER + frame.len());
+            progress.bytes += (FRAME_HEADER + frame.len()) as u64;
+            tell(progress);
             frame.clear();
         }
         io::Result::Ok(())
     };
     let mut result = Ok(());
-    tables.for_each(&mut |object| {
+    tables.for_each(&mut |slot, object| {
         if result.is_ok() {
-            result = add(object);
+            result = add(slot, object);
         }
     });
     result?;
-    let mut bytes = FRAME_HEADER + TRAILER;
     if !frame.is_empty() {
         write_frame(&frame, out)?;
-        bytes += FRAME_HEADER + frame.len();
+        progress.bytes += (FRAME_HEADER + frame.len()) as u64;
     }
     write_frame(&[], out)?;
-    let count = records.to_le_bytes();
-    out.write_all(&count)?;
-    out.write_all(&crc32fast::hash(&count).to_le_bytes())?;
+    let records = (progress.objects + u64::from(tables.builds.is_some())).to_le_bytes();
+    out.write_all(&records)?;
+    out.write_all(&crc32fast::hash(&records).to_le_bytes())?;
     out.flush()?;
-    report(records, bytes);
-    Ok(())
+    progress.bytes += (FRAME_HEADER + TRAILER) as u64;
+    tell(progress);
+    Ok(*position)
 }
 
 fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
@@ -190,9 +128,8 @@ pub(crate) fn load(
             return Err(damaged(start, "its second section lacks objects"));
         }
     }
-    let tables = Tables::filled(schema.kinds(), &loaded.kinds, position.version, uniqueness);
-    let mut tables = tables.map_err(RestoreError::Object)?;
-    tables.originals = loaded.originals;
+    let tables = loaded.into_tables(position.version, uniqueness);
+    let tables = tables.map_err(RestoreError::Object)?;
     Ok(Root { position, tables })
 }
 
@@ -240,12 +177,11 @@ fn read_section<T: Send>(
         let (mut ahead, mut jobs) = (Ahead::new(scope, FRAMES_UNTHREADED), jobs.fuse());
         while let Some(decoded) = ahead.next_of(&mut jobs) {
             let added = decoded.and_then(&mut *add);
-            objects += added.map_err(|error| match error.downcast() {
-                Ok(not_kept) => *not_kept,
-                Err(error) => RestoreError::Incompatible(match error.downcast_ref::<BadRecord>() {
+            objects += added.map_err(|error| {
+                RestoreError::Incompatible(match error.downcast_ref::<BadRecord>() {
                     Some(record) => format!("in record {}, {error}", objects + record.before + 1),
                     None => error.to_string(),
-                }),
+                })
             })?;
         }
         Ok::<_, RestoreError>(())

@@ -11,25 +11,26 @@
 //! | number + n | length and bytes of the encoded object |
 //!
 //! Numbers are LEB128. Release 0.1.0 wrote a table's number where now [`NAMED`], the name and the format are; see
-//! [`Schema::NUMBERED_TABLES`](super::Schema::NUMBERED_TABLES). A format that is padded with a zero digit marks a record that the checkpoint *repeats* in a later format.
-//! Release 0.2.2 reads the same number and ignores the mark.
+//! [`Schema::NUMBERED_TABLES`](super::Schema::NUMBERED_TABLES). In a checkpoint of release 0.2, a format that is padded with a zero digit
+//! marks a record that is *repeated* in a later format.
+//!
+//! The [list of builds](super::builds) has the same frame. It is the first record of a checkpoint, and the first change of a transaction.
 //!
 //! An extension writes the changes of its own tables before those of its base. Such a change has [`PLACED`] added to its operation, and
 //! ends with its place: the number of changes that follow it in the bytes, but precede it in the transaction.
 //!
-//! Invariant: without objects of an extension's tables, transactions and checkpoints have exactly the bytes of the base.
-
-use std::sync::Arc;
+//! Invariant: until an extension's tables have an object, transactions and checkpoints have exactly the bytes of the base.
 
 use proposer::DecodeError;
 
 use crate::object::with_buffer;
+use crate::schema::builds::{self, Builds};
 use crate::schema::def::SchemaDef;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
 use crate::schema::framing::{Action, Framed};
 use crate::schema::kind_def::KindDef;
-use crate::schema::originals::Original;
+use crate::schema::numbers::{number_len, read_number, write_number};
 
 const CREATED: u8 = 1;
 const UPDATED: u8 = 2;
@@ -51,8 +52,13 @@ pub(crate) struct Record<'a> {
     pub(crate) body: &'a [u8],
 }
 
-/// A change, and its record.
-pub(crate) type Entry<'a> = (Action, Record<'a>);
+/// What a frame contains.
+pub(crate) enum Item<'a> {
+    Object(Record<'a>),
+    /// An object of this retired table.
+    Retired(&'static str),
+    Builds(Box<Builds>),
+}
 
 impl<'a> Record<'a> {
     /// Returns a record in the current format.
@@ -72,60 +78,20 @@ impl<'a> Record<'a> {
         })
     }
 
-    /// Returns the record of an original.
-    pub(crate) fn of_original(kind: &'static KindDef, original: &'a Original) -> Self {
-        Self {
-            kind,
-            format: original.format,
-            body: &original.body,
-        }
-    }
-
-    /// Returns the original of the object that was decoded from this record, if the record has an earlier format.
-    pub(crate) fn to_original(self, object: &DynObject) -> Option<Arc<Original>> {
-        if self.format >= self.kind.format {
-            return None;
-        }
-        Some(Arc::new(Original {
-            key: object.key(),
-            format: self.format,
-            body: self.body.into(),
-        }))
+    pub(crate) fn decode(self) -> Result<DynObject, DecodeError> {
+        self.kind.decode(self.format, self.body)
     }
 
     /// Appends it to a checkpoint.
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         match self.kind.framing {
             Some(framing) => framing.write_record(self.framed(), out),
-            None => self.write_named(false, out),
+            None => write_named(self.framed(), self.format, out),
         }
-    }
-
-    /// Appends it to a checkpoint that has the same object again, in a later format. Only the store's own frame can say so.
-    pub(crate) fn write_repeated(&self, out: &mut Vec<u8>) {
-        self.write_named(true, out);
-    }
-
-    fn write_named(&self, is_repeated: bool, out: &mut Vec<u8>) {
-        let table = self.kind.table();
-        let len = u8::try_from(table.len());
-        out.extend([
-            NAMED,
-            len.expect("opening a store checks the length of table names"),
-        ]);
-        out.extend_from_slice(table.as_bytes());
-        write_number(u64::from(self.format), out);
-        if is_repeated {
-            let last = out.len() - 1;
-            out[last] |= 0x80;
-            out.push(0);
-        }
-        write_number(self.body.len() as u64, out);
-        out.extend_from_slice(self.body);
     }
 
     /// Appends it to a transaction. Only the tables of an extension use `place`.
-    fn write_change(&self, action: Action, place: usize, out: &mut Vec<u8>) {
+    pub(super) fn write_change(&self, action: Action, place: usize, out: &mut Vec<u8>) {
         if let Some(framing) = self.kind.framing {
             return framing.write_change(action, self.framed(), out);
         }
@@ -152,6 +118,30 @@ impl<'a> Record<'a> {
     }
 }
 
+impl Builds {
+    /// Appends the list to a checkpoint.
+    pub(crate) fn write(&self, out: &mut Vec<u8>) {
+        let (table, body) = (builds::TABLE, &self.encode());
+        write_named(Framed { table, body }, builds::FORMAT, out);
+    }
+
+    /// Returns the list as the first change of a transaction.
+    pub(super) fn to_change(&self) -> Vec<u8> {
+        let mut out = vec![UPDATED];
+        self.write(&mut out);
+        out
+    }
+}
+
+fn write_named(Framed { table, body }: Framed<'_>, format: u32, out: &mut Vec<u8>) {
+    let len = u8::try_from(table.len()).expect("opening a store checks the length of table names");
+    out.extend([NAMED, len]);
+    out.extend_from_slice(table.as_bytes());
+    write_number(u64::from(format), out);
+    write_number(body.len() as u64, out);
+    out.extend_from_slice(body);
+}
+
 /// Returns the size of a change in the log.
 pub(crate) fn change_len(kind: &KindDef, format: u32, body_len: usize) -> usize {
     if let Some(framing) = kind.framing {
@@ -162,75 +152,64 @@ pub(crate) fn change_len(kind: &KindDef, format: u32, body_len: usize) -> usize 
     head + number_len(body_len) + body_len + place
 }
 
-/// Appends the changes of a transaction. `record_of` gets the position of a change, and returns its record if that exists already.
-pub(crate) fn write_changes<'a>(
-    changes: &[Event],
-    record_of: impl Fn(usize) -> Option<Record<'a>>,
-    out: &mut Vec<u8>,
-) {
+/// Visits the changes of a transaction in the order of the log. `write` gets the position of a change, and its place.
+pub(crate) fn write_changes(changes: &[Event], mut write: impl FnMut(usize, usize)) {
     let level_of = |change: &Event| change.object().kind().level;
     // A base may have any framing, so only it knows where its changes end. They come last.
     for level in (0..=changes.iter().map(level_of).max().unwrap_or(0)).rev() {
         let mut of_bases = 0;
         for (at, change) in changes.iter().enumerate() {
             of_bases += usize::from(level_of(change) < level);
-            if level_of(change) != level {
-                continue;
-            }
-            let mut write =
-                |record: Record<'_>| record.write_change(change.action(), of_bases, out);
-            match record_of(at) {
-                Some(record) => write(record),
-                None => Record::of(change.object(), write),
+            if level_of(change) == level {
+                write(at, of_bases);
             }
         }
     }
 }
 
-/// Returns the changes of a transaction in their order, without those of retired tables.
+/// Returns the changes of a transaction in their order.
 pub(crate) fn read_changes<'a>(
     schema: &SchemaDef,
     mut bytes: &'a [u8],
-) -> Result<Vec<Entry<'a>>, DecodeError> {
-    let (mut placed, mut others) = (Vec::new(), Vec::new());
-    while !bytes.is_empty() {
-        let (entry, place) = read_change(schema, &mut bytes)?;
-        match place {
-            Some(place) => placed.extend(entry.map(|entry| (place, entry))),
-            None => others.extend(entry),
+) -> Result<Vec<(Action, Item<'a>)>, DecodeError> {
+    let (mut placed, mut others, mut without_object) = (Vec::new(), Vec::new(), Vec::new());
+    while !bytes.is_empty()
+        && let Some((action, item, place)) = read_change(schema, &mut bytes)?
+    {
+        match (&item, place) {
+            (Item::Object(_), Some(place)) => placed.push((place, (action, item))),
+            (Item::Object(_), None) => others.push((action, item)),
+            (Item::Retired(_) | Item::Builds(_), _) => without_object.push((action, item)),
         }
     }
-    Ok(arrange(placed, others))
+    let mut changes = arrange(placed, others);
+    changes.append(&mut without_object);
+    Ok(changes)
 }
 
-/// Returns the next change unless its table is retired, and its place.
+/// Returns the next change and its place. `None` if a framing says that no further one follows.
 fn read_change<'a>(
     schema: &SchemaDef,
     bytes: &mut &'a [u8],
-) -> Result<(Option<Entry<'a>>, Option<usize>), DecodeError> {
+) -> Result<Option<(Action, Item<'a>, Option<usize>)>, DecodeError> {
     let cut = "a change is cut off";
     if let Some(framing) = schema.framing {
         let named = bytes.get(1..).and_then(|record| table_of(schema, record));
         if !named.is_some_and(|table| is_known(schema, table)) {
             let Some((action, framed)) = framing.read_change(bytes).map_err(explain(named))? else {
-                *bytes = &[];
-                return Ok((None, None));
+                return Ok(None);
             };
-            let record = record_in(schema, framed)?;
-            return Ok((record.map(|record| (action, record)), None));
+            return Ok(Some((action, item_in(schema, framed, None)?, None)));
         }
     }
     let mut operation = *bytes.split_off_first().ok_or(cut)?;
-    let (record, _) = read_named(schema, bytes)?;
+    let (item, _) = read_named(schema, bytes)?;
     let mut place = None;
     if (CREATED + PLACED..=DELETED + PLACED).contains(&operation) {
         let (number, rest) = bytes.split_first_chunk::<PLACE_BYTES>().ok_or(cut)?;
         (operation, *bytes) = (operation - PLACED, rest);
         place = Some(usize::try_from(u32::from_le_bytes(*number))?);
     }
-    let Some(record) = record else {
-        return Ok((None, place));
-    };
     let action = match operation {
         CREATED => Action::Create,
         UPDATED => Action::Update,
@@ -241,27 +220,19 @@ fn read_change<'a>(
             );
         }
     };
-    Ok((Some((action, record)), place))
+    Ok(Some((action, item, place)))
 }
 
-/// Reads the next record of a checkpoint. Returns `None` if its table is retired.
+/// Reads the next record of a checkpoint, and says whether it is repeated.
 pub(crate) fn read_record<'a>(
     schema: &SchemaDef,
     bytes: &mut &'a [u8],
-) -> Result<Option<Record<'a>>, DecodeError> {
-    Ok(read_marked(schema, bytes)?.0)
-}
-
-/// Like [`read_record`], and says whether the record is repeated, also if its table is retired.
-pub(crate) fn read_marked<'a>(
-    schema: &SchemaDef,
-    bytes: &mut &'a [u8],
-) -> Result<(Option<Record<'a>>, bool), DecodeError> {
+) -> Result<(Item<'a>, bool), DecodeError> {
     if let Some(framing) = schema.framing {
         let named = table_of(schema, bytes);
         if !named.is_some_and(|table| is_known(schema, table)) {
             let framed = framing.read_record(bytes).map_err(explain(named))?;
-            return Ok((record_in(schema, framed)?, false));
+            return Ok((item_in(schema, framed, None)?, false));
         }
     }
     read_named(schema, bytes)
@@ -284,7 +255,7 @@ fn table_of<'a>(schema: &SchemaDef, mut bytes: &'a [u8]) -> Option<&'a str> {
 }
 
 fn is_known(schema: &SchemaDef, table: &str) -> bool {
-    schema.kind(table).is_some() || schema.is_retired(table)
+    schema.kind(table).is_some() || table == builds::TABLE || schema.retired(table).is_some()
 }
 
 /// A framing cannot name the tables of an extension. So if its input has named one, that name replaces its error.
@@ -292,26 +263,30 @@ fn explain(named: Option<&str>) -> impl FnOnce(DecodeError) -> DecodeError {
     move |error| named.map_or(error, |table| UnknownTable(table.to_owned()).into())
 }
 
-/// Returns `None` for a retired table.
-fn record_in<'a>(
+/// `format` is `None` if the frame names none.
+fn item_in<'a>(
     schema: &SchemaDef,
     Framed { table, body }: Framed<'a>,
-) -> Result<Option<Record<'a>>, DecodeError> {
-    match schema.kind(table) {
-        Some(kind) => Ok(Some(Record::new(kind, body))),
-        None if schema.is_retired(table) => Ok(None),
-        None => Err(UnknownTable(table.to_owned()).into()),
+    format: Option<u32>,
+) -> Result<Item<'a>, DecodeError> {
+    if let Some(kind) = schema.kind(table) {
+        let format = format.unwrap_or(kind.format);
+        return Ok(Item::Object(Record { kind, format, body }));
     }
+    if let (builds::TABLE, Some(format)) = (table, format) {
+        return Ok(Item::Builds(Box::new(Builds::decode(format, body)?)));
+    }
+    let retired = schema.retired(table).map(Item::Retired);
+    retired.ok_or_else(|| UnknownTable(table.to_owned()).into())
 }
 
-/// Like [`read_marked`], for a record in the store's own frame.
+/// Like [`read_record`], for a record in the store's own frame.
 fn read_named<'a>(
     schema: &SchemaDef,
     bytes: &mut &'a [u8],
-) -> Result<(Option<Record<'a>>, bool), DecodeError> {
+) -> Result<(Item<'a>, bool), DecodeError> {
     let (framed, format, is_repeated) = read_frame(schema, bytes)?;
-    let record = record_in(schema, framed)?;
-    Ok((record.map(|it| Record { format, ..it }), is_repeated))
+    Ok((item_in(schema, framed, Some(format))?, is_repeated))
 }
 
 /// Returns the content of the store's own frame, its format, and whether it is repeated.
@@ -378,45 +353,4 @@ fn numbered_table(tables: &[&'static str], number: u8) -> Result<&'static str, D
             tables.len()
         )
     })?)
-}
-
-fn write_number(mut number: u64, out: &mut Vec<u8>) {
-    while number >= 0x80 {
-        out.push(number.to_le_bytes()[0] | 0x80);
-        number >>= 7;
-    }
-    out.push(number.to_le_bytes()[0]);
-}
-
-fn number_len(number: usize) -> usize {
-    let bits = (number | 1).bit_width();
-    bits.div_ceil(7) as usize
-}
-
-fn read_number(bytes: &mut &[u8]) -> Result<u64, DecodeError> {
-    let mut number = 0_u64;
-    for shift in (0..64).step_by(7) {
-        let byte = *bytes.split_off_first().ok_or("a number is cut off")?;
-        number |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Ok(number);
-        }
-    }
-    Err("a number is longer than 64 bits".into())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_number_is_as_long_as_is_said() {
-        for bits in 0..usize::BITS {
-            for number in [1 << bits, (1 << bits) - 1] {
-                let mut out = Vec::new();
-                write_number(number as u64, &mut out);
-                assert_eq!(out.len(), number_len(number), "{number}");
-            }
-        }
-    }
 }

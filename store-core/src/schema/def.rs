@@ -2,18 +2,19 @@
 //!
 //! Invariant: the kinds of a base come first, so a kind has the same ordinal in every schema that has it.
 
-use proposer::DecodeError;
+use std::any::TypeId;
 
-use crate::schema::Schema;
 use crate::schema::framing::{self, Framing};
 use crate::schema::kind_def::KindDef;
 use crate::schema::links::Links;
+use crate::schema::{Schema, builds};
 
 /// Maximum size of a table name in bytes. Its length is stored in one byte.
 const TABLE_NAME_BYTES_MAX: usize = 255;
 
 /// The kinds of a [`Schema`], without their types. [`Schema::def`] returns it.
 pub struct SchemaDef {
+    pub(super) type_id: TypeId,
     kinds: Vec<&'static KindDef>,
     /// The same kinds, sorted by [`order`].
     by_name: Vec<&'static KindDef>,
@@ -32,6 +33,7 @@ impl SchemaDef {
     #[must_use]
     pub fn of<S: Schema>(base: Option<&Self>, own: &[&'static KindDef]) -> Self {
         let mut def = Self::new(base, own, S::RETIRED_TABLES);
+        def.type_id = TypeId::of::<S>();
         def.numbered = S::NUMBERED_TABLES;
         def.digest_order = S::DIGEST_ORDER;
         def.framing = S::FRAMING;
@@ -43,6 +45,7 @@ impl SchemaDef {
         let mut by_name = kinds.clone();
         by_name.sort_by_key(|kind| order(kind.table()));
         Self {
+            type_id: TypeId::of::<()>(),
             links: Links::of(&kinds),
             retired: [base.map_or(&[][..], |base| &base.retired), retired].concat(),
             kinds,
@@ -66,9 +69,9 @@ impl SchemaDef {
         Some(by_name[at.ok()?])
     }
 
-    /// Whether a table is in [`Schema::RETIRED_TABLES`] of the schema, or of one of its bases.
-    pub(crate) fn is_retired(&self, table: &str) -> bool {
-        self.retired.contains(&table)
+    /// Returns the name of a table that is in [`Schema::RETIRED_TABLES`] of the schema, or of one of its bases.
+    pub(crate) fn retired(&self, table: &str) -> Option<&'static str> {
+        self.retired.iter().copied().find(|it| *it == table)
     }
 
     /// Returns the references between the tables, if there are any.
@@ -96,7 +99,12 @@ impl SchemaDef {
                     table.len()
                 ));
             }
-            if self.is_retired(table) {
+            if table == builds::TABLE {
+                return Err(format!(
+                    "the store itself uses the table name `{table}`; choose another one"
+                ));
+            }
+            if self.retired(table).is_some() {
                 return Err(format!(
                     "the table `{table}` is in use, and in `Schema::RETIRED_TABLES`"
                 ));
@@ -107,45 +115,6 @@ impl SchemaDef {
             }
         }
         self.links.as_ref().map(drop).map_err(String::clone)
-    }
-
-    /// Lists the tables with their formats. Each has the format as four bytes, little-endian, the length of its name, and its name.
-    pub(crate) fn formats(&self) -> Vec<u8> {
-        let mut out = Vec::new();
-        for kind in &self.kinds {
-            let name = kind.table().as_bytes();
-            out.extend_from_slice(&kind.format.to_le_bytes());
-            // `check` has refused longer names.
-            out.push(u8::try_from(name.len()).unwrap_or(u8::MAX));
-            out.extend_from_slice(name);
-        }
-        out
-    }
-
-    /// Checks that this program can read objects of these tables.
-    pub(crate) fn check_formats(&self, mut formats: &[u8]) -> Result<(), DecodeError> {
-        while let Some((format, rest)) = formats.split_first_chunk() {
-            let (len, rest) = rest.split_first().ok_or("a table has no name")?;
-            let (name, rest) = rest
-                .split_at_checked((*len).into())
-                .ok_or("the name of a table is cut off")?;
-            let (format, name) = (u32::from_le_bytes(*format), std::str::from_utf8(name)?);
-            formats = rest;
-            if self.is_retired(name) {
-                continue;
-            }
-            let Some(kind) = self.kind(name) else {
-                return Err(format!("table `{name}` is unknown").into());
-            };
-            if kind.format < format {
-                return Err(format!(
-                    "table `{name}` has format {format}, but only formats up to {} can be read",
-                    kind.format
-                )
-                .into());
-            }
-        }
-        Ok(())
     }
 }
 

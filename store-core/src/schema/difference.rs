@@ -1,15 +1,40 @@
 //! The changes that lead from one state to another.
 
 use crate::engine::Share;
+use crate::schema::codec::Record;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
 use crate::schema::tables::{AnyTable, Tables};
 
+/// Whether an object stays as it is.
+type IsSame<'a> = &'a dyn Fn(&DynObject, &DynObject) -> bool;
+
 impl Tables {
-    /// Returns the changes that lead from these tables to others.
+    /// Returns the changes that lead from the objects of these tables to those of others.
     pub(crate) fn difference_to(&self, after: &Self) -> Vec<Event> {
+        self.difference_by(after, &DynObject::is_equal_to)
+    }
+
+    /// Like [`Tables::difference_to`], and also updates the objects that differ only in their records.
+    pub(crate) fn difference_in_records(&self, after: &Self) -> Vec<Event> {
+        self.difference_by(after, &|old, new| {
+            let (first, second) = (self.residue_of(old), after.residue_of(new));
+            if first.is_none() && second.is_none() {
+                return old.is_equal_to(new);
+            }
+            let is_same = Record::stored(old, first, |one| {
+                Record::stored(new, second, |other| {
+                    (one.format, one.body) == (other.format, other.body)
+                })
+            });
+            matches!(is_same, Ok(Ok(true)))
+        })
+    }
+
+    fn difference_by(&self, after: &Self, is_same: IsSame<'_>) -> Vec<Event> {
         let mut changes = Vec::new();
         for (before, after) in self.iter().zip(after.iter()) {
-            difference(before, after, &mut changes);
+            difference(before, after, is_same, &mut changes);
         }
         changes
     }
@@ -20,19 +45,24 @@ impl Tables {
 /// If an object takes over a unique key of another one, its update becomes a deletion and a creation. So the events can be
 /// applied in order even if two objects swap their keys. Objects are compared by their encodings, so an object with a `HashMap` may get an
 /// update that changes nothing.
-fn difference(before: &dyn AnyTable, after: &dyn AnyTable, events: &mut Vec<Event>) {
+fn difference(
+    before: &dyn AnyTable,
+    after: &dyn AnyTable,
+    is_same: IsSame<'_>,
+    events: &mut Vec<Event>,
+) {
     if before.len() == 0 {
         events.reserve(after.len());
-        after.scan(Share::ALL, &mut |new| events.push(Event::Created(new)));
+        after.scan(Share::ALL, &mut |_, new| events.push(Event::Created(new)));
         return;
     }
     let (mut updated, mut created, mut common) = (Vec::new(), Vec::new(), 0);
-    after.scan(Share::ALL, &mut |new| {
+    after.scan(Share::ALL, &mut |_, new| {
         let Some(old) = before.with_key_of(&new) else {
             return created.push(Event::Created(new));
         };
         common += 1;
-        if old.is_equal_to(&new) {
+        if is_same(&old, &new) {
             return;
         }
         if before.holds_unique_key_of(&new) {
@@ -44,7 +74,7 @@ fn difference(before: &dyn AnyTable, after: &dyn AnyTable, events: &mut Vec<Even
         }
     });
     if common < before.len() {
-        before.scan(Share::ALL, &mut |old| {
+        before.scan(Share::ALL, &mut |_, old| {
             if after.slot_of(&old).is_none() {
                 events.push(Event::Deleted(old));
             }

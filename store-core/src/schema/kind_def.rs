@@ -5,6 +5,7 @@
 use std::any::{TypeId, type_name};
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use proposer::DecodeError;
 use store_btree::ArcType;
@@ -13,11 +14,12 @@ use crate::engine::read_ahead::{self, Part};
 use crate::engine::{Table, TableDef};
 use crate::object::Object;
 use crate::object::caught::caught;
-use crate::object::codec::purpose;
 use crate::object::error::{CreateError, RuleError, Unreadable};
+use crate::object::fit::misfit::Misfit;
 use crate::object::key::key_set::with_key_sets;
 use crate::object::meta::Meta;
 use crate::object::nesting::with_stack_for;
+use crate::object::purpose;
 use crate::object::query::candidate::Catalog;
 use crate::object::reference::{Reference, References};
 use crate::schema::dyn_object::DynObject;
@@ -39,7 +41,11 @@ pub struct KindDef {
     pub(crate) level: u8,
     /// `None` stands for the store's own.
     pub(crate) framing: Option<&'static dyn Framing>,
-    key_field: &'static str,
+    pub(super) key_field: &'static str,
+    pub(super) converted_formats: &'static [u32],
+    pub(super) dropped_fields: &'static [&'static str],
+    /// Set once this process has decoded a record with a stowed value.
+    pub(super) has_stowed: AtomicBool,
     pub(crate) is_exact: bool,
     /// Whether the kind has `#[derive(Object)]`.
     pub(crate) is_derived: bool,
@@ -92,6 +98,9 @@ impl ObjectType {
             level,
             framing: if level == 0 { S::FRAMING } else { None },
             key_field: O::KEY_FIELD,
+            converted_formats: O::CONVERTED_FORMATS,
+            dropped_fields: O::DROPPED_FIELDS,
+            has_stowed: AtomicBool::new(false),
             is_exact: O::ENCODING_IS_EXACT,
             is_derived: O::IS_DERIVED,
             is_outside_quota: O::IS_OUTSIDE_QUOTA,
@@ -166,6 +175,16 @@ impl KindDef {
         let mut out = Vec::new();
         object.erased().encode_checked(&mut out)?;
         Ok(out)
+    }
+
+    /// Whether an object that was decoded from a record may have a stowed value.
+    pub(super) fn may_have_stowed(&self) -> bool {
+        self.is_derived && self.has_stowed.load(Ordering::Relaxed)
+    }
+
+    /// Returns the path of a misfit after the name of this table.
+    pub(crate) fn path_of(&self, misfit: &Misfit) -> String {
+        format!("{}.{}", self.table, misfit.path)
     }
 
     /// Decodes an object of this format or an earlier one. A panic of the program's decoder becomes an error.

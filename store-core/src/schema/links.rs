@@ -155,7 +155,7 @@ impl Links {
         ordinal: usize,
     ) -> Vec<(DynObject, ReferenceError)> {
         let mut dangling = Vec::new();
-        tables.any(ordinal).scan(Share::ALL, &mut |object| {
+        tables.any(ordinal).scan(Share::ALL, &mut |_, object| {
             for link in &self.outgoing[ordinal] {
                 let errors = link.missing(tables, object.erased(), None);
                 dangling.extend(errors.map(|error| (object.clone(), error)));

@@ -2,19 +2,23 @@
 //!
 //! On the leader, a record is what the write has encoded. On a follower, it is the record that the change came with.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proposer::{DecodeError, Payload};
 
+use crate::schema::builds::Builds;
 use crate::schema::changes::{Changes, LARGE_BYTES, exempt_len};
-use crate::schema::codec::{self, Record};
+use crate::schema::codec::{self, Item, Record};
+use crate::schema::decoded::Decoded;
 use crate::schema::def::SchemaDef;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
+use crate::schema::framing::Action;
 use crate::schema::growth::Growth;
-use crate::schema::originals::Original;
 use crate::schema::read_back;
 use crate::schema::records::{Body, Records};
+use crate::schema::residue::Residue;
 
 /// Number of bytes by which an update may grow an object without counting as growth on a full disk. Allows for a new time,
 /// version or status.
@@ -26,6 +30,8 @@ pub(crate) struct Logged {
     records: Records,
     /// By how much the deleted objects are larger than their tombstones in these changes.
     omitted_len: usize,
+    /// The encoded change that has the list of builds, or nothing.
+    listing: Box<[u8]>,
 }
 
 /// What a replica needs to apply a transaction.
@@ -34,32 +40,61 @@ pub(crate) struct Content {
     pub(crate) changes: Changes,
     /// The size of the new objects in this program's encoding, if that is known.
     pub(crate) added: Option<Growth>,
-    /// The records of an earlier format, each with the position of its change, in ascending order.
-    pub(crate) originals: Vec<(usize, Arc<Original>)>,
-    /// Whether this program is known to read back the objects from its own encoding.
-    pub(crate) are_checked: bool,
+    /// By the positions of their changes.
+    pub(crate) residues: BTreeMap<usize, Residue>,
+    /// The new list of builds, if the transaction changes it.
+    pub(crate) builds: Option<Arc<Builds>>,
+    /// The changes of retired tables.
+    pub(crate) retired: Box<[(Action, &'static str)]>,
 }
 
 impl Content {
-    /// Decodes changes, and shows each with its record to `visit`. It encodes nothing, so that a start is fast.
-    pub(crate) fn decode(
+    fn new(changes: Changes, residues: BTreeMap<usize, Residue>) -> Self {
+        Self {
+            changes,
+            added: None,
+            residues,
+            builds: None,
+            retired: Box::default(),
+        }
+    }
+
+    /// Decodes changes that are to be applied, and not to be stored again.
+    pub(crate) fn decode(schema: &SchemaDef, bytes: &[u8]) -> Result<Self, DecodeError> {
+        Self::decode_with(schema, bytes, |action, record| match action {
+            Action::Delete => record.decode().map(Decoded::from),
+            Action::Create | Action::Update => Decoded::read(record),
+        })
+    }
+
+    fn decode_with(
         schema: &SchemaDef,
         bytes: &[u8],
-        mut visit: impl FnMut(&Event, Record<'_>),
+        mut read: impl FnMut(Action, Record<'_>) -> Result<Decoded, DecodeError>,
     ) -> Result<Self, DecodeError> {
-        let entries = codec::read_changes(schema, bytes)?;
-        let (mut events, mut originals) = (Vec::with_capacity(entries.len()), Vec::new());
-        for (at, (action, record)) in entries.into_iter().enumerate() {
-            let change = Event::new(action, read_back::decode(record)?);
-            originals.extend(record.to_original(change.object()).map(|it| (at, it)));
-            visit(&change, record);
-            events.push(change);
+        let items = codec::read_changes(schema, bytes)?;
+        let (mut events, mut residues) = (Vec::with_capacity(items.len()), BTreeMap::new());
+        let (mut added, mut builds, mut retired) = (Some(Growth::default()), None, Vec::new());
+        for (action, item) in items {
+            match item {
+                Item::Builds(list) => builds = Some(list.into()),
+                Item::Retired(table) => retired.push((action, table)),
+                Item::Object(record) => {
+                    let decoded = read(action, record)?;
+                    if action != Action::Delete {
+                        let size = decoded.own_len.map(|len| Growth::of_body(record.kind, len));
+                        added = added.zip(size).map(|(sum, size)| sum + size);
+                    }
+                    residues.extend(decoded.residue.map(|it| (events.len(), it)));
+                    events.push(Event::new(action, decoded.object));
+                }
+            }
         }
         Ok(Self {
-            changes: Changes::new(events, bytes.len()),
-            added: None,
-            originals,
-            are_checked: false,
+            added,
+            builds,
+            retired: retired.into(),
+            ..Self::new(Changes::new(events, bytes.len()), residues)
         })
     }
 
@@ -67,19 +102,23 @@ impl Content {
     pub(crate) fn of(schema: &SchemaDef, payload: &dyn Payload) -> Result<Self, DecodeError> {
         match payload.downcast_ref::<Logged>() {
             Some(logged) => Ok(logged.content.clone()),
-            None => Self::decode(schema, &payload.to_vec(), |_, _| {}),
+            None => Self::decode(schema, &payload.to_vec()),
         }
     }
 }
 
 impl Logged {
-    /// Returns the changes of a transaction, which has checked their objects.
-    pub(crate) fn written(changes: Changes, added: Growth, records: Records) -> Self {
+    /// Returns the changes of a transaction, and the list of builds if it has changed that.
+    pub(crate) fn written(
+        changes: Changes,
+        added: Growth,
+        records: Records,
+        builds: Option<Arc<Builds>>,
+    ) -> Self {
         let content = Content {
-            changes,
             added: Some(added),
-            originals: Vec::new(),
-            are_checked: true,
+            builds,
+            ..Content::new(changes, records.residues())
         };
         Self::new(content, records)
     }
@@ -90,42 +129,43 @@ impl Logged {
         for object in events.iter().map(Event::object) {
             records.push(Body::counted(object.kind(), object.body_len()));
         }
-        Self::unchecked(events, records)
+        Self::measured(events, records, None)
     }
 
-    /// Decodes the transaction of another replica, and compares each record with the one that this program would write.
+    /// Decodes the transaction of another replica, so that it can be both applied and stored.
     pub(crate) fn decode(schema: &SchemaDef, bytes: &[u8]) -> Result<Self, DecodeError> {
         // A copy of a restore would double its memory.
         let mut records = Records::new(bytes.len() <= LARGE_BYTES);
-        let (mut added, mut are_checked) = (Growth::default(), true);
-        let mut content = Content::decode(schema, bytes, |change, record| {
+        let mut content = Content::decode_with(schema, bytes, |action, record| {
             let kind = record.kind;
-            let (own_len, is_same) = read_back::compare(change.object(), record);
-            are_checked &= is_same;
-            if change.added().is_some() {
-                added = added + Growth::of_body(kind, own_len);
-            }
             // The frame of another system cannot say that a record has an earlier format.
             let fits_frame = kind.framing.is_none() || record.format == kind.format;
-            let body = if records.keeps_bytes() && fits_frame {
-                records.stage(record)
-            } else {
-                Body::counted(kind, own_len)
+            let is_copied = records.keeps_bytes() && fits_frame;
+            let mut decoded = match action {
+                Action::Delete if is_copied => record.decode()?.into(),
+                _ => Decoded::read(record)?,
+            };
+            let body = match &decoded.residue {
+                _ if is_copied => records.stage(record),
+                Some(residue) => Body::reproduced(record, Some(residue.clone())),
+                None => Body::counted(kind, decoded.own_len()),
             };
             records.push(body);
+            if action != Action::Delete {
+                // The thread that applies the transaction would otherwise count it.
+                decoded.own_len();
+            }
+            Ok(decoded)
         })?;
         content.changes.encoded_len = encoded_len(&content.changes, &records);
-        (content.added, content.are_checked) = (Some(added), are_checked);
         Ok(Self::new(content, records))
     }
 
-    fn unchecked(events: Vec<Event>, records: Records) -> Self {
+    fn measured(events: Vec<Event>, records: Records, builds: Option<Arc<Builds>>) -> Self {
         let encoded_len = encoded_len(&events, &records);
         let content = Content {
-            changes: Changes::new(events, encoded_len),
-            added: None,
-            originals: Vec::new(),
-            are_checked: false,
+            builds,
+            ..Content::new(Changes::new(events, encoded_len), records.residues())
         };
         Self::new(content, records)
     }
@@ -133,6 +173,10 @@ impl Logged {
     fn new(content: Content, mut records: Records) -> Self {
         records.seal();
         Self {
+            listing: content
+                .builds
+                .as_ref()
+                .map_or_default(|it| it.to_change().into()),
             content,
             records,
             omitted_len: 0,
@@ -143,15 +187,34 @@ impl Logged {
         let kind = self.content.changes[at].object().kind();
         self.records.get(at, kind)
     }
+
+    /// Returns the format in which it stores a change.
+    pub(crate) fn format(&self, at: usize) -> u32 {
+        self.records.body(at).format()
+    }
 }
 
 impl Payload for Logged {
     fn encoded_len(&self) -> usize {
-        self.content.changes.encoded_len()
+        self.listing.len() + self.content.changes.encoded_len()
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        codec::write_changes(&self.content.changes, |at| self.record(at), out);
+        out.extend_from_slice(&self.listing);
+        let changes = &self.content.changes;
+        codec::write_changes(changes, |at, place| {
+            let change = &changes[at];
+            let mut write = |record: Record<'_>| record.write_change(change.action(), place, out);
+            match self.record(at) {
+                Some(record) => write(record),
+                None => Record::stored(
+                    change.object(),
+                    self.records.body(at).residue.as_ref(),
+                    write,
+                )
+                .expect("the record was reproduced when it was measured"),
+            }
+        });
     }
 
     fn grows(&self) -> bool {
@@ -168,7 +231,9 @@ impl Payload for Logged {
         let mut events = Vec::with_capacity(changes.len());
         let mut records = Records::new(self.records.keeps_bytes());
         for (at, change) in changes.iter().enumerate() {
-            let (change, body) = match (tombstone(change), self.record(at)) {
+            // A tombstone has the current format, which some members may not read yet.
+            let is_current = self.format(at) == change.object().kind().format;
+            let (change, body) = match (tombstone(change).filter(|_| is_current), self.record(at)) {
                 (Some(short), _) => {
                     let body = Body::counted(short.kind(), short.body_len());
                     (Event::Deleted(short), body)
@@ -179,7 +244,8 @@ impl Payload for Logged {
             events.push(change);
             records.push(body);
         }
-        let mut short = Self::unchecked(events, records);
+        let mut short = Self::measured(events, records, self.content.builds.clone());
+        short.content.residues.clone_from(&self.content.residues);
         short.omitted_len = self.encoded_len().saturating_sub(short.encoded_len());
         if short.omitted_len == 0 {
             return None;
@@ -189,7 +255,7 @@ impl Payload for Logged {
     }
 
     fn exempt_len(&self) -> usize {
-        exempt_len(&self.content.changes)
+        self.listing.len() + exempt_len(&self.content.changes)
     }
 
     fn kept_len(&self) -> usize {
@@ -207,7 +273,12 @@ pub fn payload(changes: Vec<Event>) -> Arc<dyn Payload> {
 impl SchemaDef {
     /// Appends the changes of a transaction as the log stores them.
     pub fn encode_changes(&self, changes: &[Event], out: &mut Vec<u8>) {
-        codec::write_changes(changes, |_| None, out);
+        codec::write_changes(changes, |at, place| {
+            let change = &changes[at];
+            Record::of(change.object(), |record| {
+                record.write_change(change.action(), place, out);
+            });
+        });
     }
 
     /// Decodes the changes of a transaction. Updates do not contain the old object.
@@ -215,10 +286,13 @@ impl SchemaDef {
     /// # Errors
     /// If the bytes are not encoded changes of this schema.
     pub fn decode_changes(&self, bytes: &[u8]) -> Result<Vec<Event>, DecodeError> {
-        let entries = codec::read_changes(self, bytes)?.into_iter();
-        entries
-            .map(|(action, record)| Ok(Event::new(action, read_back::decode(record)?)))
-            .collect()
+        let mut changes = Vec::new();
+        for (action, item) in codec::read_changes(self, bytes)? {
+            if let Item::Object(record) = item {
+                changes.push(Event::new(action, record.decode()?));
+            }
+        }
+        Ok(changes)
     }
 
     /// Appends an object as a checkpoint stores it.
@@ -226,13 +300,15 @@ impl SchemaDef {
         Record::of(object, |record| record.write(out));
     }
 
-    /// Reads the next object of a checkpoint, and advances `body`. Returns `None` if its table is retired.
+    /// Reads the next object of a checkpoint, and advances `body`. Returns `None` for a retired table, and for the store's own records.
     ///
     /// # Errors
     /// If `body` does not begin with an object of this schema.
     pub fn read_record(&self, body: &mut &[u8]) -> Result<Option<DynObject>, DecodeError> {
-        let record = codec::read_record(self, body)?;
-        record.map(read_back::decode).transpose()
+        match codec::read_record(self, body)? {
+            (Item::Object(record), _) => record.decode().map(Some),
+            (Item::Retired(_) | Item::Builds(_), _) => Ok(None),
+        }
     }
 }
 

@@ -11,25 +11,35 @@
 //!
 //! Nothing here knows transactions or snapshots.
 
+pub(crate) mod builds;
 pub(crate) mod cascade;
 pub(crate) mod changes;
 pub(crate) mod codec;
 mod declaration;
+pub(crate) mod decoded;
 pub(crate) mod def;
 pub(crate) mod deletion_plan;
 mod difference;
 pub(crate) mod dyn_object;
 pub(crate) mod event;
 pub(crate) mod extended;
+pub(crate) mod formats;
 pub(crate) mod framing;
 pub(crate) mod growth;
 pub(crate) mod kind;
 pub(crate) mod kind_def;
+mod legacy;
 pub(crate) mod links;
 pub(crate) mod logged;
-pub(crate) mod originals;
+pub(crate) mod merge;
+mod moved_key;
+mod numbers;
+pub(crate) mod program;
 pub(crate) mod read_back;
 pub(crate) mod records;
+pub(crate) mod refusal;
+pub(crate) mod residue;
+mod residues;
 pub(crate) mod row;
 mod shared_list;
 pub(crate) mod tables;

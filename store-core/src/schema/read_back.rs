@@ -1,7 +1,6 @@
-//! Decodes what the store is about to write, so that nothing reaches the log or a checkpoint that could not be read there.
+//! Decodes what the store is about to write, so that nothing reaches the log that could not be read there.
 //!
-//! Checkpoints and transfers encode an object anew. So all replicas have the same object only if decoding its encoding changes nothing.
-//! The store therefore keeps a decoded object whose encoding is the one that it was decoded from. The check cannot run in the background,
+//! All replicas have the same object only if decoding its encoding changes nothing. The store therefore keeps a decoded object whose encoding is the one that it was decoded from. The check cannot run in the background,
 //! because a transaction reads its own writes.
 //!
 //! A write encodes its object, decodes it, and encodes the copy. That last encoding is the transaction's record. An exact object needs
@@ -14,12 +13,14 @@ use proposer::DecodeError;
 use crate::object::caught::caught;
 use crate::object::codec::findings::Findings;
 use crate::object::error::{RuleError, Unreadable};
+use crate::object::fit::bytes::is_reordered;
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance, with_buffer};
 use crate::schema::codec::Record;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
 use crate::schema::kind_def::KindDef;
 use crate::schema::records::{Body, Records};
+use crate::schema::residue::Residue;
 
 const RESTLESS: &str =
     "it changes each time that it is encoded and decoded, so the replicas would differ";
@@ -65,64 +66,43 @@ const fn is_only_counted(kind: &KindDef, records: &Records) -> bool {
     kind.is_exact && !(kind.is_derived && records.keeps_bytes())
 }
 
-/// Stages the record of a stored object that a transaction deletes.
+/// Stages the record that a table has for an object, for a transaction that deletes or restores it.
 ///
 /// # Errors
-/// If replicas could not decode it. The log stores the whole object, which an earlier release may have written.
-pub(crate) fn deleted(object: &DynObject, records: &mut Records) -> Result<Body, RuleError> {
+/// If the record cannot be reproduced.
+pub(crate) fn stored(
+    object: &DynObject,
+    residue: Option<&Residue>,
+    records: &mut Records,
+) -> Result<Body, RuleError> {
     let kind = object.kind();
-    if is_only_counted(kind, records) {
+    if residue.is_none() && (is_only_counted(kind, records) || !records.keeps_bytes()) {
         return Ok(Body::counted(kind, object.body_len()));
     }
-    let what = "must be updated before it can be deleted, because the log stores deleted objects";
-    refusing(object, what, || {
-        Record::of(object, |record| {
-            if !kind.is_exact {
-                copy_of(object, record.body)?;
-            }
-            Ok(records.stage(record))
-        })
+    let stage = |record: Record<'_>| match residue {
+        Some(residue) => Body::reproduced(record, Some(residue.clone())),
+        None => records.stage(record),
+    };
+    refusing(object, "cannot be written", || {
+        Record::stored(object, residue, stage)
     })
 }
 
-/// Decodes a stored record. An object of an earlier format becomes what every replica will have once it is written again.
-pub(crate) fn decode(record: Record<'_>) -> Result<DynObject, DecodeError> {
-    let object = record.kind.decode(record.format, record.body)?;
-    if record.format == record.kind.format {
-        return Ok(object);
-    }
-    // If a converted object cannot be stored, the store still opens, so that the program can correct it.
-    Ok(converted(&object).unwrap_or(object))
-}
-
-/// Returns an object that was read from older data as every replica will have it once it is written again.
+/// Returns an object from another system as every replica will have it.
 ///
 /// # Errors
 /// Like [`written`].
-pub(crate) fn converted(object: &DynObject) -> Result<DynObject, RuleError> {
-    let mut copy = object.clone();
+pub(crate) fn settled(mut object: DynObject) -> Result<DynObject, RuleError> {
     if object.kind().is_exact {
-        return Ok(copy);
+        return Ok(object);
     }
-    refusing(object, "cannot be stored", || {
-        with_buffer(|bytes| {
-            object.erased().encode(bytes);
-            settle(&mut copy, bytes, Findings::default())
-        })
-    })?;
-    Ok(copy)
-}
-
-/// Returns the size of an object in this program's encoding, and whether that encoding is the record from which it was decoded. The
-/// program can then read the object back, even if another release has written it.
-pub(crate) fn compare(object: &DynObject, record: Record<'_>) -> (usize, bool) {
-    if record.kind.is_exact {
-        return (object.body_len(), true);
-    }
-    Record::of(object, |own| {
-        let is_same = own.format == record.format && is_permutation(own.body, record.body);
-        (own.body.len(), is_same)
-    })
+    let mut bytes = Vec::new();
+    let settled = caught(|| {
+        object.erased().encode(&mut bytes);
+        settle(&mut object, &mut bytes, Findings::default())
+    });
+    settled.map_err(|cause| refusal(&object, "cannot be stored", cause))?;
+    Ok(object)
 }
 
 /// Whether replicas can decode an object. It does not trust an exact kind, whose promise is only about the objects that were written.
@@ -130,30 +110,24 @@ pub(crate) fn is_decodable(object: &DynObject) -> bool {
     caught(|| Record::of(object, |record| copy_of(object, record.body))).is_ok()
 }
 
-/// Appends the record of an object to a checkpoint. `is_checked` says that this program has already read the object back.
+/// Appends the record of an object to a checkpoint.
 ///
 /// # Errors
-/// If the record could not be read. The checkpoint would replace the log, and the store would no longer open.
+/// If the record cannot be reproduced.
 pub(crate) fn write_record(
     object: &DynObject,
-    is_checked: bool,
+    residue: Option<&Residue>,
     out: &mut Vec<u8>,
 ) -> Result<(), RuleError> {
     refusing(object, "cannot be saved", || {
-        Record::of(object, |record| {
-            if !is_checked && !record.kind.is_exact {
-                accepted(object, copy_of(object, record.body))?;
-            }
-            record.write(out);
-            Ok(())
-        })
+        Record::stored(object, residue, |record| record.write(out))
     })
 }
 
 /// Whether a change is an update that leaves the bytes of its object as they are, except for their order.
 pub(crate) fn only_reorders(change: &Event) -> bool {
     let old = change.old();
-    old.is_some_and(|old| is_permutation(&old.encoded(), &change.object().encoded()))
+    old.is_some_and(|old| is_alike(old.kind(), &old.encoded(), &change.object().encoded()))
 }
 
 /// Replaces an object by its decoded copy until that no longer changes. `bytes` is the encoding of the object, before and after.
@@ -168,7 +142,7 @@ fn settle(object: &mut DynObject, bytes: &mut Vec<u8>, found: Findings) -> Resul
             object.erased().encode(again);
             mem::swap(bytes, again);
             // A `HashMap` may never come back in the same order.
-            if is_permutation(bytes, again) {
+            if is_alike(object.kind(), bytes, again) {
                 return check_fragile(found, object);
             }
         }
@@ -221,7 +195,7 @@ fn test_exact(object: &DynObject, bytes: &[u8], len: usize) -> Result<(), Decode
     // Objects need not implement `PartialEq`, and a field that the encoding loses is in neither encoding.
     let [given, shown] = [object, &copy].map(|object| format!("{object:?}"));
     let is_unchanged = len == bytes.len()
-        && is_permutation(bytes, &copy.encoded())
+        && is_reordered(bytes, &copy.encoded())
         && is_permutation(given.as_bytes(), shown.as_bytes());
     if is_unchanged {
         return Ok(());
@@ -229,7 +203,15 @@ fn test_exact(object: &DynObject, bytes: &[u8], len: usize) -> Result<(), Decode
     Err(format!("{NOT_EXACT}: it changes when it is encoded and decoded").into())
 }
 
-/// Whether two encodings have the same bytes, in any order. Those of equal objects differ in that way if they contain a `HashMap`.
+/// Whether two encodings differ at most in the order within a hash collection. Only those of a derived table show their structure.
+fn is_alike(kind: &KindDef, one: &[u8], other: &[u8]) -> bool {
+    if kind.is_derived {
+        return is_reordered(one, other);
+    }
+    is_permutation(one, other)
+}
+
+/// Whether two texts have the same bytes, in any order.
 fn is_permutation(one: &[u8], other: &[u8]) -> bool {
     one.len() == other.len() && distance(one, other) == 0
 }
@@ -250,6 +232,6 @@ fn refusing<T>(
     caught(check).map_err(|cause| refusal(object, what, cause))
 }
 
-fn refusal(object: &DynObject, what: &'static str, cause: DecodeError) -> RuleError {
+pub(crate) fn refusal(object: &DynObject, what: &'static str, cause: DecodeError) -> RuleError {
     RuleError::of_encoding(object.table(), object.erased().key_text(), what, cause)
 }

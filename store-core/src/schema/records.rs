@@ -2,12 +2,14 @@
 //!
 //! Invariant: the record at each position belongs to the change at that position.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use smallvec::SmallVec;
 
 use crate::schema::codec::{Record, change_len};
 use crate::schema::kind_def::KindDef;
+use crate::schema::residue::Residue;
 
 /// What a transaction knows about the encoding of an object.
 #[derive(Clone)]
@@ -16,6 +18,8 @@ pub(crate) struct Body {
     len: usize,
     /// Its start in the buffer. `None` if the object was only counted: the log then encodes it, outside the writer lock.
     start: Option<usize>,
+    /// What reproduces the record, if that is not the object's own encoding.
+    pub(crate) residue: Option<Residue>,
 }
 
 impl Body {
@@ -25,7 +29,22 @@ impl Body {
             format: kind.format,
             len,
             start: None,
+            residue: None,
         }
+    }
+
+    /// Describes a record that its object and this residue reproduce.
+    pub(crate) fn reproduced(record: Record<'_>, residue: Option<Residue>) -> Self {
+        Self {
+            format: record.format,
+            len: record.body.len(),
+            start: None,
+            residue,
+        }
+    }
+
+    pub(crate) const fn format(&self) -> u32 {
+        self.format
     }
 
     pub(crate) const fn len(&self) -> usize {
@@ -74,17 +93,14 @@ impl Records {
 
     /// Copies the record of the next change into the buffer. It stays only if [`Records::push`] gets the result before the next call.
     pub(crate) fn stage(&mut self, record: Record<'_>) -> Body {
-        let (format, len) = (record.format, record.body.len());
         if self.keeps_bytes {
             self.bytes.truncate(self.end);
             self.bytes.extend_from_slice(record.body);
         }
-        debug_assert!(
-            self.keeps_bytes || format == record.kind.format,
-            "an object is encoded again only in its current format"
-        );
-        let start = self.keeps_bytes.then_some(self.end);
-        Body { format, len, start }
+        Body {
+            start: self.keeps_bytes.then_some(self.end),
+            ..Body::reproduced(record, None)
+        }
     }
 
     /// Adds the record of the next change.
@@ -110,6 +126,17 @@ impl Records {
             format: body.format,
             ..Record::new(kind, &self.bytes[body.range()?])
         })
+    }
+
+    /// Returns the residues, by the positions of their changes.
+    pub(crate) fn residues(&self) -> BTreeMap<usize, Residue> {
+        let mut residues = BTreeMap::new();
+        for (at, body) in self.bodies.iter().enumerate() {
+            if let Some(residue) = &body.residue {
+                residues.insert(at, residue.clone());
+            }
+        }
+        residues
     }
 
     pub(crate) fn mark(&self) -> Mark {

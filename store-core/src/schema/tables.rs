@@ -1,6 +1,7 @@
 //! All tables of a schema: what a snapshot sees and a transaction changes.
 
 mod any_table;
+mod records;
 
 use std::any::Any;
 use std::fmt;
@@ -16,12 +17,12 @@ use crate::object::Object;
 use crate::object::caught::indexing;
 use crate::object::error::CreateError;
 use crate::schema::Schema;
+use crate::schema::builds::Builds;
 use crate::schema::deletion_plan::DeletionPlan;
 use crate::schema::dyn_object::DynObject;
-use crate::schema::event::Event;
 use crate::schema::kind::Kind;
 use crate::schema::kind_def::{KindDef, ObjectType, Uniqueness};
-use crate::schema::originals::{Original, Originals};
+use crate::schema::residues::Residues;
 use crate::schema::row::{ObjectId, Row};
 use crate::schema::shared_list::SharedList;
 use crate::schema::unapplied::unapplied;
@@ -32,16 +33,26 @@ pub(crate) type SharedTable = Arc<CachedTable<dyn AnyTable>>;
 /// The kinds of a schema.
 pub(crate) type Kinds = &'static [&'static KindDef];
 
-/// A table with a cached digest of its content.
+/// A table with a cached digest of its content, and with what reproduces the records of its objects.
 pub(crate) struct CachedTable<T: ?Sized> {
     digest: OnceLock<u128>,
+    residues: Residues,
     table: T,
 }
 
 /// Shares a table.
 pub(super) fn share<O: Object>(table: Table<O>, of: &'static ObjectType) -> SharedTable {
+    share_with(table, of, Residues::default())
+}
+
+fn share_with<O: Object>(
+    table: Table<O>,
+    of: &'static ObjectType,
+    residues: Residues,
+) -> SharedTable {
     Arc::new(CachedTable {
         digest: OnceLock::new(),
+        residues,
         table: TableOf { table, of },
     })
 }
@@ -53,7 +64,9 @@ pub(crate) struct Tables {
     /// The ordinal of a kind is the position of its table.
     list: SharedList<SharedTable>,
     count: ObjectCount,
-    pub(crate) originals: Originals,
+    pub(crate) builds: Option<Arc<Builds>>,
+    /// The number of objects that each retired table had in the checkpoint and the log.
+    pub(crate) retired: Vec<(&'static str, usize)>,
     /// One for each cascade that portions have begun to delete.
     pub(crate) plans: Vec<DeletionPlan>,
 }
@@ -81,7 +94,8 @@ impl Tables {
                 written: None,
                 others: list.iter().map(|shared| shared.table.len()).sum(),
             },
-            originals: Originals::default(),
+            builds: None,
+            retired: Vec::new(),
             plans: Vec::new(),
         }
     }
@@ -134,6 +148,11 @@ impl Tables {
 
     /// Returns a table for writing. Other clones are not affected.
     pub(crate) fn any_mut(&mut self, ordinal: usize) -> &mut dyn AnyTable {
+        &mut self.cached_mut(ordinal).table
+    }
+
+    #[inline]
+    fn cached_mut(&mut self, ordinal: usize) -> &mut CachedTable<dyn AnyTable> {
         if self.count.written != Some(ordinal) {
             self.count = ObjectCount {
                 written: Some(ordinal),
@@ -142,11 +161,11 @@ impl Tables {
         }
         let shared = self.list.get_mut(ordinal);
         if Arc::strong_count(shared) > 1 {
-            *shared = shared.table.fork();
+            *shared = shared.table.fork(shared.residues.clone());
         }
         let cached = Arc::get_mut(shared).expect("only this set owns the table now");
         cached.digest.take();
-        &mut cached.table
+        cached
     }
 
     #[inline]
@@ -177,8 +196,8 @@ impl Tables {
         Some(Row { ordinal, slot })
     }
 
-    /// Visits every object: table by table in schema order, by primary key within a table.
-    pub(crate) fn for_each(&self, visit: &mut dyn FnMut(DynObject)) {
+    /// Visits every object with its slot: table by table in schema order, by primary key within a table.
+    pub(crate) fn for_each(&self, visit: &mut dyn FnMut(u32, DynObject)) {
         for table in self.iter() {
             table.scan(Share::ALL, visit);
         }
@@ -230,16 +249,6 @@ impl Tables {
         Ok(())
     }
 
-    /// Keeps the originals in step with a change. `original` is `None` if the change has the current format.
-    pub(crate) fn track_original(&mut self, change: &Event, original: Option<Arc<Original>>) {
-        let ordinal = change.ordinal();
-        match (change, original) {
-            (Event::Deleted(object), _) => self.originals.remove(ordinal, || object.key()),
-            (_, Some(original)) => self.originals.put(ordinal, original),
-            (_, None) => self.originals.clear(ordinal),
-        }
-    }
-
     /// Returns the digest of a table. Calls `compute` if it is not cached.
     pub(crate) fn digest(&self, ordinal: usize, compute: impl FnOnce() -> u128) -> u128 {
         *self.list.get(ordinal).digest.get_or_init(compute)
@@ -252,7 +261,7 @@ impl Tables {
         }
         assert_eq!(
             self.objects(),
-            self.iter().map(AnyTable::len).sum(),
+            self.iter().map(AnyTable::len).sum::<usize>(),
             "the number of objects is the sum of all tables"
         );
     }

@@ -15,7 +15,6 @@ use proposer::internal::backup;
 use crate::object::error::NO_STATE;
 use crate::saved::check::BackupReport;
 use crate::saved::save;
-use crate::saved::unchecked::Unchecked;
 use crate::schema::Schema;
 use crate::schema::def::SchemaDef;
 use crate::store::read::ViewError;
@@ -303,7 +302,7 @@ impl Content {
 
     fn write(&self, out: &mut dyn Write) -> io::Result<BackupReport> {
         backup::write(out, self.key(), |out| {
-            save(&self.state.root, &Unchecked::default(), out, &mut |_| {})
+            save(&self.state.root, out, &mut |_| {})
         })?;
         let is_encrypted = self.key().is_some();
         Ok(BackupReport::of(self.schema, &self.state, is_encrypted))

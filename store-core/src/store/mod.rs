@@ -41,6 +41,10 @@ pub(crate) mod problem;
 
 mod maintenance;
 
+pub(crate) mod rewrite;
+
+mod listing;
+
 pub(crate) mod replay;
 pub(crate) mod restore_error;
 
@@ -98,7 +102,7 @@ pub struct Store<S: Schema> {
 /// A store of any schema.
 pub(crate) struct Core {
     pub(crate) shared: Arc<StoreState>,
-    pub(crate) proposer: Box<dyn Proposer>,
+    pub(crate) proposer: Arc<dyn Proposer>,
     /// The log has fixed them at its start.
     limits: Limits,
     /// Set once the log has said so, so that readers need not ask it again.

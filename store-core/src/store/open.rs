@@ -2,13 +2,12 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use proposer::{AbortReason, Proposer, Replica as _, StartError};
 
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
-use crate::saved::inspection::FirstBackup;
 use crate::schema::Schema;
 use crate::schema::def::SchemaDef;
 use crate::store::{Core, Store};
@@ -28,14 +27,14 @@ impl<S: Schema> Store<S> {
     /// Like [`Store::new`], with options. Prefer it to change a limit, or to give a test its own clock.
     ///
     /// # Errors
-    /// If the proposer cannot start; if two tables, or two indexes of a table, have the same name; or if two objects have the same
-    /// key in a unique index, which an earlier release did not have. Past objects may conflict. A member of a cluster first catches up
-    /// with the others, and then [fails](Store::failure) if the conflict remains.
+    /// If the proposer cannot start; if two tables, or two indexes of a table, have the same name; if a
+    /// [changed table](crate::guides::changing_a_table) would lose or misread a stored value; or if two objects have the same key in a new
+    /// unique index. The last two concern only the newest state, so a member of a cluster first catches up, and then [fails](Store::failure).
     pub fn with_options(
         proposer: impl Proposer,
         options: StoreOptions,
     ) -> Result<Self, StartError> {
-        Core::open(S::def(), Box::new(proposer), options, None).map(Self::of)
+        Core::open(S::def(), Box::new(proposer), options).map(Self::of)
     }
 
     /// Stops the log and ends all watches. The committed state stays readable through snapshots.
@@ -50,25 +49,25 @@ impl<S: Schema> Store<S> {
 }
 
 impl Core {
-    pub(crate) fn open(
+    fn open(
         schema: &'static SchemaDef,
         proposer: Box<dyn Proposer>,
         options: StoreOptions,
-        first_backup: Option<FirstBackup>,
     ) -> Result<Arc<Self>, StartError> {
         schema.check().map_err(StartError::Schema)?;
-        let mut state = StoreState::new(schema, options);
-        state.first_backup = first_backup;
-        let shared = Arc::new(state);
+        let shared = Arc::new(StoreState::new(schema, options));
         proposer.start(Arc::<StoreState>::clone(&shared))?;
         // From here on, an error drops the store, which stops the log.
         let core = Arc::new(Self {
             shared,
             limits: proposer.limits(),
-            proposer,
+            proposer: proposer.into(),
             has_state: AtomicBool::new(false),
         });
-        core.shared.end_opening().map_err(StartError::Schema)?;
+        let is_read_replica = &core.shared.program.is_read_replica;
+        is_read_replica.store(core.limits.is_read_replica, Ordering::Relaxed);
+        core.shared.end_opening()?;
+        core.list_when_leading();
         Ok(core)
     }
 

@@ -72,6 +72,10 @@ impl Replay {
     /// If neither memory nor the log reaches back that far, the watch needs an object that the log lacks, or the store has begun a new
     /// history.
     pub(crate) fn next(&mut self, store: &Core) -> Result<Part, HistoryError> {
+        let misread = store.shared.program.last_misread();
+        if self.from.version < misread {
+            return Err(gone_before(self.from, misread, store));
+        }
         let live = store.subscribe(self.watch.clone());
         // Read the history only after subscribing, so that `live` receives all later commits.
         let bytes_max = if store.shared.limits(&self.watch) {
@@ -112,7 +116,7 @@ impl Replay {
             match self.watch.select(&events) {
                 Ok(chosen) if chosen.is_empty() => {}
                 Ok(chosen) => batches.push_back(AnyBatch::new(at, chosen)),
-                Err(CannotTell) => return Err(self.gone_before(at.version, store)),
+                Err(CannotTell) => return Err(gone_before(self.from, at.version, store)),
             }
         }
         if let Some(newest) = newest {
@@ -168,19 +172,7 @@ impl Replay {
             Ok((at, events))
         };
         let past: Result<_, Version> = changes.into_iter().map(past).collect();
-        past.map_err(|deleted| self.gone_before(deleted, store))
-    }
-
-    /// Returns the error for a transaction of which the log has too little for this watch. The watch can resume after it.
-    fn gone_before(&self, oldest: Version, store: &Core) -> HistoryError {
-        let now = store.view().position();
-        HistoryError::Compacted {
-            asked: self.from.version,
-            asked_epoch: self.from.epoch,
-            oldest,
-            current: now.version,
-            epoch: now.epoch,
-        }
+        past.map_err(|deleted| gone_before(self.from, deleted, store))
     }
 
     /// Adds to an error of the log what the log does not know: the requested epoch, and that memory may reach further back.
@@ -198,17 +190,40 @@ impl Replay {
     }
 }
 
+/// Returns the error for a transaction that a watch cannot get. The watch can resume after it.
+fn gone_before(asked: Position, oldest: Version, store: &Core) -> HistoryError {
+    let now = store.view().position();
+    HistoryError::Compacted {
+        asked: asked.version,
+        asked_epoch: asked.epoch,
+        oldest,
+        current: now.version,
+        epoch: now.epoch,
+    }
+}
+
 /// Returns the first transactions of a range from the log. It may have them as plain bytes.
 fn read_part(
     store: &Core,
     after: Version,
     through: Version,
 ) -> Result<Vec<Change<Changes>>, HistoryError> {
+    let (shared, state) = (&store.shared, store.shared.snapshot());
     let decode = |change: Change| {
         let Change { version, epoch, .. } = change;
-        let content = Content::of(store.shared.schema, &*change.payload).map_err(|error| {
+        let content = Content::of(shared.schema, &*change.payload).map_err(|error| {
             HistoryError::Failed(format!("version {version} cannot be decoded: {error}"))
         })?;
+        if shared
+            .program
+            .misreads(state.tables().builds.as_deref(), &content)
+        {
+            let asked = Position {
+                epoch,
+                version: after,
+            };
+            return Err(gone_before(asked, version, store));
+        }
         Ok(Change {
             version,
             epoch,

@@ -1,7 +1,7 @@
 //! Replaces the state of a running store with a backup.
 
 use std::io::Read;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use proposer::{AbortReason, Caller, Epoch, Key, LogPosition, Payload as _, RestoreError, Version};
 
@@ -10,14 +10,13 @@ use crate::commit::options::greatest_number;
 use crate::commit::quota::Intake;
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
-use crate::saved::check::{as_logged, read_backup};
-use crate::saved::inspection::{DroppedFields, Inspection};
+use crate::saved::check::read_backup;
 use crate::saved::too_large;
 use crate::schema::Schema;
-use crate::schema::codec::Record;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::Uniqueness;
 use crate::schema::logged::Logged;
+use crate::schema::read_back::settled;
 use crate::schema::records::Records;
 use crate::schema::tables::Tables;
 use crate::store::restore_error::RestoreStateError;
@@ -74,18 +73,19 @@ impl<S: Schema> Store<S> {
         self.core.restore(&mut from, Some(key.clone()))
     }
 
-    /// For `store-cli`: like [`Store::restore`], but first shows `confirm` the backup, and the fields that this program drops of it.
-    /// Returns `None` if that declines.
+    /// For `store-cli`: like [`Store::restore`], but first shows `confirm` the backup. Returns `None` if that declines.
     #[doc(hidden)]
     pub fn restore_if(
         &self,
         from: &mut dyn Read,
         key: Option<Key>,
-        inspection: Inspection,
-        confirm: &mut dyn FnMut(&Snapshot<S>, &DroppedFields) -> bool,
+        confirm: &mut dyn FnMut(&Snapshot<S>) -> bool,
     ) -> Result<Option<Version>, RestoreStateError> {
-        let confirm = &mut |saved, dropped: &_| confirm(&Snapshot::of(saved), dropped);
-        self.core.restore_if(from, key, inspection, confirm)
+        let saved = Arc::new(self.core.read_saved(from, key)?);
+        let is_confirmed = confirm(&Snapshot::of(AnySnapshot::new(Arc::clone(&saved))));
+        is_confirmed
+            .then(|| self.core.restore_saved(&saved, None))
+            .transpose()
     }
 
     /// For `stated`: like [`Store::restore`], but `amend` first edits the backup in its second argument. The first has the state that
@@ -96,7 +96,7 @@ impl<S: Schema> Store<S> {
         mut from: impl Read,
         amend: Amend<'_, S>,
     ) -> Result<Version, RestoreStateError> {
-        let saved = self.core.read_saved(&mut from, None, &|_, _| {})?;
+        let saved = self.core.read_saved(&mut from, None)?;
         self.core.restore_saved(&saved, Some(&untyped(amend)))
     }
 
@@ -138,25 +138,7 @@ fn untyped<S: Schema>(
 
 impl Core {
     fn restore(&self, from: &mut dyn Read, key: Option<Key>) -> Result<Version, RestoreStateError> {
-        self.restore_saved(&self.read_saved(from, key, &|_, _| {})?, None)
-    }
-
-    fn restore_if(
-        &self,
-        from: &mut dyn Read,
-        key: Option<Key>,
-        inspection: Inspection,
-        confirm: &mut dyn FnMut(AnySnapshot, &DroppedFields) -> bool,
-    ) -> Result<Option<Version>, RestoreStateError> {
-        let dropped = std::sync::Mutex::default();
-        let inspect =
-            |object: &DynObject, record: &Record<'_>| inspection.count(object, record, &dropped);
-        let saved = Arc::new(self.read_saved(from, key, &inspect)?);
-        let dropped = dropped.into_inner().unwrap_or_else(PoisonError::into_inner);
-        let is_confirmed = confirm(AnySnapshot::new(Arc::clone(&saved)), &dropped);
-        is_confirmed
-            .then(|| self.restore_saved(&saved, None))
-            .transpose()
+        self.restore_saved(&self.read_saved(from, key)?, None)
     }
 
     fn restore_objects(
@@ -167,7 +149,9 @@ impl Core {
         let schema = self.shared.schema;
         let mut kinds = vec![Vec::new(); schema.kinds().len()];
         for object in objects {
-            kinds[object.ordinal()].push(as_logged(&object)?);
+            let object =
+                settled(object).map_err(|error| RestoreError::Object(error.to_string()))?;
+            kinds[object.ordinal()].push(object);
         }
         let tables = Tables::filled(schema.kinds(), &kinds, version, Uniqueness::Enforced);
         let tables = tables.map_err(RestoreError::Object)?;
@@ -215,29 +199,28 @@ impl Core {
     }
 
     /// Returns a backup, which shares its equal objects with the current state. The key defaults to that of the log.
-    fn read_saved(
-        &self,
-        from: &mut dyn Read,
-        key: Option<Key>,
-        inspect: &(dyn Fn(&DynObject, &Record<'_>) + Sync),
-    ) -> Result<Root, RestoreStateError> {
+    fn read_saved(&self, from: &mut dyn Read, key: Option<Key>) -> Result<Root, RestoreStateError> {
         self.check_process().map_err(TransactionError::Aborted)?;
         let key = key.or_else(|| self.proposer.key());
         let usage = self.shared.pipeline().usage();
         let intake = usage.and_then(Intake::new).map(Mutex::new);
         let view = self.shared.snapshot();
         let current = view.tables();
-        let keep = |object, record: &Record<'_>| {
-            inspect(&object, record);
+        let keep = |object| {
             let object = current.deduplicate(object);
             let is_needed = intake.as_ref().is_none_or(|it| lock(it).admits(&object));
             is_needed.then_some(object)
         };
-        let (saved, _) = read_backup(self.shared.schema, from, key.as_ref(), &keep)?;
-        match intake.and_then(|it| lock(&it).refusal()) {
-            Some(reason) => Err(TransactionError::Aborted(reason).into()),
-            None => Ok(saved),
+        let (mut saved, _) = read_backup(self.shared.schema, from, key.as_ref(), &keep)?;
+        if let Some(reason) = intake.and_then(|it| lock(&it).refusal()) {
+            return Err(TransactionError::Aborted(reason).into());
         }
+        let admitted = self
+            .shared
+            .program
+            .admit_backup(&mut saved.tables, current.builds.as_deref());
+        admitted.map_err(RestoreError::from)?;
+        Ok(saved)
     }
 
     fn restore_saved(
@@ -299,7 +282,7 @@ impl Core {
         let Some(cluster) = self.proposer.cluster() else {
             return Ok(());
         };
-        let mut payload = Logged::of(self.view().root.tables.difference_to(tables));
+        let mut payload = Logged::of(self.view().root.tables.difference_in_records(tables));
         let changes = &mut payload.content.changes;
         if changes.is_empty() {
             return Ok(());

@@ -23,8 +23,7 @@ impl<S: Schema> Store<S> {
     /// # Errors
     /// [`io::ErrorKind::PermissionDenied`] if the log is encrypted; nothing is written then. [`Store::save_plain`] saves such a store.
     ///
-    /// If writing to `out` fails, or this program could not read an object back. Only objects of an earlier release can cause that.
-    /// Also if this member [has no state](crate::Snapshot::has_state); nothing is written then.
+    /// If writing to `out` fails. Also if this member [has no state](crate::Snapshot::has_state); nothing is written then.
     pub fn save(&self, out: impl Write) -> io::Result<LogPosition> {
         self.check_process().map_err(io::Error::other)?;
         if self.core.proposer.key().is_some() {
@@ -52,11 +51,6 @@ impl<S: Schema> Store<S> {
         if !self.core.has_state() {
             return Err(io::Error::other(NO_STATE));
         }
-        save(
-            &self.core.view().root,
-            &self.core.shared.unchecked,
-            &mut out,
-            &mut tell,
-        )
+        save(&self.core.view().root, &mut out, &mut tell)
     }
 }

@@ -131,7 +131,7 @@ impl<S: Schema> Snapshot<S> {
     /// # Panics
     /// Without [a state](Snapshot::has_state).
     pub fn for_each(&self, mut visit: impl FnMut(S::Any)) {
-        self.any.tables().for_each(&mut |object| {
+        self.any.tables().for_each(&mut |_, object| {
             visit(
                 object
                     .to_any::<S>()

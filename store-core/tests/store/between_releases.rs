@@ -88,7 +88,9 @@ release! { added: Job {
 release! { aliased: #[object(format = 2)] Job {
     #[key] id: (Protocol, u16), #[index] spot: Option<Spot>, #[serde(alias = "size")] weight: u8
 } by Job::BY_SPOT, in { Job } }
-release! { removed: #[object(format = 2)] Job { #[key] id: (Protocol, u16), #[index] spot: Option<Spot> } by Job::BY_SPOT, in { Job } }
+release! { removed: #[object(format = 2, dropped(size))] Job {
+    #[key] id: (Protocol, u16), #[index] spot: Option<Spot>
+} by Job::BY_SPOT, in { Job } }
 release! { wider: #[object(format = 2)] Job {
     #[key] id: (Protocol, u64), #[index] spot: Option<Spot>, size: u8
 } by Job::BY_SPOT, in { Job } }

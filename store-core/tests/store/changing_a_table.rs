@@ -2,7 +2,7 @@
 
 use std::assert_matches;
 
-use crate::releases::run::{Found, compact, open, read, row, stored, write};
+use crate::releases::run::{Found, compact, open, read, rewrite, row, stored, write};
 use crate::releases::*;
 use proposer::{HistoryError, Version};
 use store_core::{KEY_BYTES_MAX, Kind, Position, Read as _, Schema, Watch};
@@ -28,16 +28,25 @@ fn fields() {
             added::job("dig", ant(), 8, Some(ant()), 9) => Ok("worker: 'ant', size: 8");
         "add a field without a default":
             first() => Err("an object of table `job` cannot be read: missing field `priority`; nothing is damaged"),
-            required::job("dig", ant(), 8, 9) => Ok("");
-        "remove a field that the previous release requires":
+            required::job("dig", ant(), 8, None, 9) => Ok("");
+        "remove a field":
+            first() => Err("`#[object(format = 2, dropped(worker))]`"),
+            removed::job("dig", 8) => Ok("");
+        "remove a field, and raise the format":
+            first() => Err("`#[object(format = 2, dropped(worker))]`"),
+            removed_with_format::job("dig", 8) => Ok("");
+        "remove a field, and declare it":
             first() => Ok("size: 7"),
-            removed::job("dig", 8) => Err("missing field `worker`");
-        "remove fields that the previous release does not require":
-            added::job("dig", ant(), 7, Some(ant()), 9) => Ok("worker: 'ant', size: 7"),
-            first() => Ok("worker: 'ant', size: 7, note: None, priority: 5");
+            dropped::job("dig", 8) => Err("has format 2");
+        "remove a field that is `None`":
+            added::job("dig", ant(), 7, None, 5) => Err("the field `note` of job `dig` is not read"),
+            first() => Ok("");
+        "rename a field without a format":
+            first() => Err("the field `worker` of job `dig` gets another name"),
+            only_alias::job("dig", ant(), 8) => Ok("");
         "rename a field":
             first() => Ok("machine: 'ant', size: 7"),
-            renamed::job("dig", ant(), 8) => Err("missing field `worker`");
+            renamed::job("dig", ant(), 8) => Err("has format 2");
         "reorder fields":
             first() => Ok("size: 7, worker: 'ant'"),
             reordered::job("dig", 8, ant()) => Ok("worker: 'ant', size: 8");
@@ -75,9 +84,12 @@ fn enums_and_structs_in_fields() {
         "add a variant":
             state::job("dig", State::Running) => Ok("state: Running"),
             more_states::job("dig", MoreStates::Failed(ant())) => Err("unknown variant `Failed`");
+        "rename a variant without a format":
+            state::job("dig", State::Running) => Err("the field `state` of job `dig` is read as another value"),
+            only_state_alias::job("dig", RenamedState::Active) => Ok("");
         "rename a variant":
             state::job("dig", State::Running) => Ok("state: Active"),
-            renamed_state::job("dig", RenamedState::Active) => Err("unknown variant `Active`");
+            renamed_state::job("dig", RenamedState::Active) => Err("has format 2");
         "remove a variant":
             state::job("dig", State::Running) => Ok("state: Waiting"),
             fewer_states::job("dig", OneState::Waiting) => Err("has format 2");
@@ -150,10 +162,8 @@ fn the_previous_release_reads_a_checkpoint_until_an_object_is_written_in_the_new
         restored.restore(backup.as_slice()).unwrap();
         assert_eq!(stored::<_, first::Job>(&restored), sizes);
 
-        // The release before the newest one is the one to go back to.
         compact::<third::Program>(dir);
-        let kilos = read::<second_for_good::Program, second_for_good::Job>(dir).unwrap();
-        assert_eq!(kilos, sizes.replace("size", "kilos"));
+        assert_eq!(read::<first::Program, first::Job>(dir).unwrap(), sizes);
 
         write(dir, &second::job("dig", ant(), 5));
         compact::<second::Program>(dir);
@@ -164,7 +174,7 @@ fn the_previous_release_reads_a_checkpoint_until_an_object_is_written_in_the_new
     }
 }
 
-/// The fixture is a checkpoint of `second`, with a job that it has converted.
+/// The fixture is a checkpoint of `second` with release 0.2, with a job that it has converted.
 #[test]
 fn a_recorded_state_with_two_formats_is_read_by_both_releases() {
     fn restored<S: Schema, O: Kind<S> + Clone>() -> String {
@@ -186,25 +196,14 @@ fn a_recorded_state_with_two_formats_is_read_by_both_releases() {
 }
 
 #[test]
-fn the_previous_release_loses_an_added_field_in_what_it_writes() {
+fn the_previous_release_keeps_an_added_field_in_what_it_writes() {
     let dir = tempfile::tempdir().unwrap();
+    write(dir.path(), &first::job("dig", ant(), 6));
     write(dir.path(), &added::job("dig", ant(), 7, None, 9));
-    let previous = open::<first::Program>(dir.path()).unwrap();
-    previous
-        .update(|tx| tx.create(first::job("saw", ant(), 7)))
-        .unwrap();
-    drop(previous);
-    let priority = |id| {
-        open::<added::Program>(dir.path())
-            .unwrap()
-            .view()
-            .get::<added::Job>(id)
-            .unwrap()
-            .priority
-    };
-    assert_eq!(priority("dig"), 9, "it has not written this one");
     write(dir.path(), &first::job("dig", ant(), 8));
-    assert_eq!(priority("dig"), 5);
+    compact::<first::Program>(dir.path());
+    let fields = read::<added::Program, added::Job>(dir.path()).unwrap();
+    assert_eq!(fields, "worker: 'ant', size: 8, note: None, priority: 9");
 }
 
 #[test]
@@ -317,7 +316,7 @@ fn objects_move_to_a_table_with_another_primary_key() {
     }
 }
 
-/// Checks that old code can be deleted after the state was saved. `Old` has written `object`, `New` has the code that reads it, and
+/// Checks that old code can be deleted after a rewrite. `Old` has written `object`, `New` has the code that reads it, and
 /// `Later` no longer has this code.
 #[track_caller]
 fn deletes_code<
@@ -325,6 +324,7 @@ fn deletes_code<
     New: Schema,
     Later: Schema,
     A: Kind<Old> + Clone,
+    B: Kind<New>,
     C: Kind<Later> + Clone,
 >(
     object: &A,
@@ -341,7 +341,7 @@ fn deletes_code<
 
         let error = open::<Later>(dir).unwrap_err().to_string();
         assert!(error.contains(unreadable), "{error}");
-        compact::<New>(dir);
+        rewrite::<New, B>(dir);
         assert_eq!(read::<Later, C>(dir).unwrap(), fields);
 
         let later = open::<Later>(dir).unwrap();
@@ -358,6 +358,7 @@ fn deletes_code<
         let other = tempfile::tempdir().unwrap();
         let store = open::<New>(other.path()).unwrap();
         store.restore(backup.as_slice()).unwrap();
+        store.rewrite::<B>().unwrap();
         backup.clear();
         store.save(&mut backup).unwrap();
         later.restore(backup.as_slice()).unwrap();
@@ -368,26 +369,34 @@ fn deletes_code<
 #[test]
 fn old_code_is_deleted() {
     let job = first::job("dig", ant(), 7);
-    deletes_code::<_, second::Program, _, _, second_for_good::Job>(
+    deletes_code::<_, second::Program, _, _, second::Job, second_for_good::Job>(
         &job,
         "missing field `kilos`",
         "worker: 'ant', kilos: 7",
     );
-    deletes_code::<_, renamed::Program, _, _, renamed_for_good::Job>(
+    deletes_code::<_, renamed::Program, _, _, renamed::Job, renamed_for_good::Job>(
         &job,
         "missing field `machine`",
         "machine: 'ant', size: 7",
     );
-    deletes_code::<_, added::Program, _, _, required::Job>(
+    deletes_code::<_, dropped::Program, _, _, dropped::Job, removed_with_format::Job>(
+        &job,
+        "the field `worker` of job `dig` is not read",
+        "size: 7",
+    );
+    deletes_code::<_, added::Program, _, _, added::Job, required::Job>(
         &job,
         "missing field `priority`",
-        "worker: 'ant', size: 7, priority: 5",
+        "worker: 'ant', size: 7, note: None, priority: 5",
     );
-    deletes_code::<kinds::WithTools, kinds::WithoutTools, kinds::LongAfter, _, kinds::Job>(
-        &kinds::tool("saw"),
-        "table `tool`",
-        "",
-    );
+    deletes_code::<
+        kinds::WithTools,
+        kinds::WithoutTools,
+        kinds::LongAfter,
+        _,
+        kinds::Job,
+        kinds::Job,
+    >(&kinds::tool("saw"), "table `tool`", "");
 }
 
 #[test]
@@ -516,9 +525,9 @@ fn a_unique_index_needs_unique_keys_only_at_the_end() {
     }
 }
 
-/// This is why the guide does not offer that conversion.
+/// An update of the added field would look like one of another object.
 #[test]
-fn a_conversion_cannot_widen_a_key_by_a_field_that_has_changed() {
+fn a_conversion_cannot_widen_a_key() {
     use proposer_journal::{Journal, JournalOptions};
     use serde::{Deserialize, Serialize};
     use store_core::{Meta, Object, Store, schema};
@@ -558,5 +567,5 @@ fn a_conversion_cannot_widen_a_key_by_a_field_that_has_changed() {
         Store::<After>::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap())
             .is_ok()
     });
-    assert_eq!(opens, [true, false]);
+    assert_eq!(opens, [false, false]);
 }

@@ -160,8 +160,9 @@ fn a_journal_and_a_quota_only_measure_the_old_object() {
     assert_eq!(open().stats().state_bytes, size);
 }
 
+/// The encoding shows whether the object reproduces its record.
 #[test]
-fn a_replay_serializes_nothing() {
+fn a_replay_decodes_and_encodes_each_object_once() {
     let logs = [Manual::new(), Manual::new()];
     let [leader, _restarted] = logs.clone().map(|log| Store::<Tables>::new(log).unwrap());
     let _pending = leader.submit(|tx| tx.create(Plain::default()));
@@ -174,7 +175,7 @@ fn a_replay_serializes_nothing() {
             1
         );
     };
-    assert_eq!((calls(replay), DECODED.get() - decoded), (0, 1));
+    assert_eq!((calls(replay), DECODED.get() - decoded), (1, 1));
 }
 
 /// The log and the size of the state take the bytes that the writes have made, whatever else the transaction did. A follower has the
@@ -216,7 +217,7 @@ fn the_prepared_bytes_are_the_encoding_of_the_changes() {
             for store in [&leader, &follower] {
                 store.set_quota(Some(u64::MAX));
             }
-            for _ in 0..20 {
+            for round in 0..20 {
                 let _pending = leader.submit(|tx| {
                     (0..random.below(8)).for_each(|_| drop(write(tx, &mut random)));
                     tx.upsert(Plain::default())
@@ -226,10 +227,9 @@ fn the_prepared_bytes_are_the_encoding_of_the_changes() {
                 assert_eq!(calls(|| prepared = proposal.payload.to_vec()), 0);
                 assert_eq!(proposal.payload.encoded_len(), prepared.len());
                 let changes = Tables::def().decode_changes(&prepared).unwrap();
-                assert_eq!(
-                    changes.iter().map(Event::encoded_len).sum::<usize>(),
-                    prepared.len()
-                );
+                let changes_len: usize = changes.iter().map(Event::encoded_len).sum();
+                // The first transaction also has the list of builds.
+                assert_eq!(changes_len == prepared.len(), round > 0);
                 logs[0].commit(1);
                 proposal.payload = logs[1].replica().decode(&prepared).unwrap();
                 assert_eq!(calls(|| assert!(proposal.payload.to_vec() == prepared)), 0);
@@ -292,7 +292,7 @@ fn only_the_program_and_a_digest_decode_a_stowed_value() {
 }
 
 #[test]
-fn a_save_decodes_only_objects_that_were_never_checked() {
+fn a_save_decodes_nothing() {
     let logs = [Manual::new(), Manual::new(), Manual::new()];
     let [leader, follower, restored] = logs.clone().map(|log| Store::<Tables>::new(log).unwrap());
     let mut saved = Vec::new();
@@ -316,8 +316,8 @@ fn a_save_decodes_only_objects_that_were_never_checked() {
     };
     assert_eq!(decoded(&leader, &mut saved), 0);
     logs[2].replica().restore(&mut saved.as_slice()).unwrap();
-    let stores = [&follower, &restored, &restored];
-    assert_eq!(stores.map(|store| decoded(store, &mut saved)), [0, 5, 0]);
+    let stores = [&follower, &restored];
+    assert_eq!(stores.map(|store| decoded(store, &mut saved)), [0, 0]);
 }
 
 /// The log trusts the size of an exact object. Values with more than 128 levels are measured in another way.

@@ -232,70 +232,22 @@ impl From<List> for Option<Vec<Value>> {
 program!(Later(AnyLater: Careless));
 
 #[test]
-fn an_old_object_that_cannot_be_written_again_reaches_neither_log_nor_checkpoint() {
-    let dir = written_before(&[awkward::Job::new("dig", Vec::new())], false);
-    let (mut backup, mut empty) = (Vec::new(), Vec::new());
-    open::<Before>(dir.path())
-        .unwrap()
-        .0
-        .save(&mut backup)
-        .unwrap();
-    let (store, log) = open::<Later>(dir.path()).unwrap();
-    let other = Store::<Later>::new(Loopback::new()).unwrap();
-    other.save(&mut empty).unwrap();
-    let deleted = "job dig must be updated before it can be deleted";
-    for (error, expected) in [
-        (
-            log.compact_now().unwrap_err().to_string(),
-            "job dig cannot be saved",
-        ),
-        (
-            store
-                .update(|tx| tx.delete::<Careless>("dig"))
-                .unwrap_err()
-                .to_string(),
-            deleted,
-        ),
-        (
-            store.restore(empty.as_slice()).unwrap_err().to_string(),
-            deleted,
-        ),
-        (
-            other.restore(backup.as_slice()).unwrap_err().to_string(),
-            "job dig cannot be stored",
-        ),
-    ] {
-        assert!(
-            error.contains(expected) && error.contains("expected a sequence"),
-            "{error}"
-        );
-    }
-    drop((store, log));
-
-    let (store, log) = open::<Later>(dir.path()).unwrap();
-    let fill = |job: &mut Careless| job.list.0.push(Value::Wide(1));
-    store.update(|tx| tx.modify("dig", fill)).unwrap();
-    log.compact_now().unwrap();
-    store.update(|tx| tx.delete::<Careless>("dig")).unwrap();
-}
-
-#[test]
-fn a_save_finds_an_old_object_that_cannot_be_written_again_until_it_is_repaired() {
-    let jobs = [
-        awkward::Job::new("a", vec![Value::Wide(1)]),
-        awkward::Job::new("dig", Vec::new()),
-    ];
+fn an_old_object_that_cannot_be_written_again_keeps_its_record_in_checkpoints_restores_and_deletions()
+ {
     for is_compacted in [false, true] {
-        let dir = written_before(&jobs, is_compacted);
+        let dir = written_before(&[awkward::Job::new("dig", Vec::new())], is_compacted);
+        let ((store, log), mut backup) = (open::<Later>(dir.path()).unwrap(), Vec::new());
+        log.compact_now().unwrap();
+        store.save(&mut backup).unwrap();
+        let update = store.update(|tx| tx.upsert(careless("dig", Vec::new())));
+        let error = update.unwrap_err().to_string();
+        assert!(error.contains("job dig cannot be stored"), "{error}");
+        store.update(|tx| tx.delete::<Careless>("dig")).unwrap();
+        store.restore(backup.as_slice()).unwrap();
+        drop((store, log));
+
         let (store, _log) = open::<Later>(dir.path()).unwrap();
-        for repaired in ["a", "dig"] {
-            let error = store.save(Vec::new()).unwrap_err().to_string();
-            assert!(error.contains("job dig cannot be saved"), "{error}");
-            store
-                .update(|tx| tx.upsert(careless(repaired, vec![Value::Wide(2)])))
-                .unwrap();
-        }
-        store.save(Vec::new()).unwrap();
+        assert!(store.view().get::<Careless>("dig").is_some());
     }
 }
 

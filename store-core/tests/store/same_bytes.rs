@@ -1,4 +1,4 @@
-//! A seeded history has the bytes that release 0.2.14 wrote for it, in the log and in a saved state.
+//! A seeded history has the bytes that release 0.2.14 wrote for it, in the log and in a saved state. Only the list of builds is new.
 //!
 //! `fixtures/release-0.2.14/history.bin` is what [`history`] returned in that release. Each part has its length in four bytes before it.
 
@@ -117,11 +117,20 @@ fn a_seeded_history_has_the_bytes_of_the_previous_release() {
     }
     let mut written = history();
     for parts in [&mut recorded, &mut written] {
-        // The header names the release.
-        parts.last_mut().unwrap().drain(..saved_header::SIZE);
+        // The header names the release. The only frame is between its length and checksum, and the number of records.
+        let saved = parts.last_mut().unwrap();
+        *saved = saved[saved_header::SIZE + 8..saved.len() - 20].to_vec();
     }
     assert_eq!(written.len(), recorded.len());
     for (at, (written, recorded)) in written.iter().zip(recorded).enumerate() {
-        assert!(*written == recorded, "part {at} differs");
+        let same = recorded
+            .iter()
+            .zip(written)
+            .take_while(|(one, other)| one == other)
+            .count();
+        let added = written[same..].strip_suffix(&recorded[same..]);
+        let added = added.unwrap_or_else(|| panic!("part {at} differs"));
+        let is_list = added.array_windows().any(|it| it == b"statehouse_builds");
+        assert!(added.is_empty() || is_list, "part {at} has more");
     }
 }

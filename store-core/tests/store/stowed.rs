@@ -258,11 +258,13 @@ fn a_plain_field_is_stowed_by_a_new_format_and_can_go_back_until_the_first_write
 }
 
 #[test]
-fn what_another_release_has_stowed_stops_nothing_and_survives_until_it_is_modified() {
+fn what_a_later_release_has_stowed_stops_nothing_and_survives_a_modification() {
     let dir = tempfile::tempdir().unwrap();
     let (dir, meta) = (dir.path(), Meta::default());
     let fields = |names: &[&str]| names.iter().map(|it| ((*it).into(), "x".into())).collect();
     let written = [fields(&["image", "user"]), fields(&["user"])];
+    let (id, spec) = (0, spec("saw"));
+    write::<Second, _>(dir, &Pod { id, meta, spec });
     for (id, fields) in (0..).zip(&written) {
         let spec = Stowed::new(fields).unwrap();
         write::<Third, _>(dir, &LoosePod { id, meta, spec });
@@ -286,7 +288,7 @@ fn what_another_release_has_stowed_stops_nothing_and_survives_until_it_is_modifi
     let modified = store.update(|tx| tx.try_modify(&0, modify)).unwrap();
     assert_eq!(modified.value.1, 1);
     drop(store);
-    assert_eq!(seen_by_writer()[0], fields(&["image"]));
+    assert_eq!(seen_by_writer(), written);
 }
 
 #[test]

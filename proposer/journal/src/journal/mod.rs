@@ -32,7 +32,7 @@ use crate::journal::bootstrap::{Source, bootstrap};
 use crate::journal::commands::Command;
 use crate::journal::compaction::Compaction;
 use crate::journal::history::History;
-use crate::journal::recover::{Recovered, recover};
+use crate::journal::recover::{Recovered, recover_for_start};
 use crate::journal::writer::{SharedWriter, Writer, caller};
 use crate::running_time::RunningTime;
 use proposer::internal::files::system_error;
@@ -264,7 +264,7 @@ impl Journal {
         let bootstrap = |source| bootstrap(&shared.state_dir, source, &*replica);
         let bootstrapped = self.backup.as_ref().map(bootstrap).transpose()?;
         let options = &shared.options;
-        let (found, newest) = recover(&shared.state_dir, options, &*replica, None)?;
+        let (found, newest) = recover_for_start(&shared.state_dir, options, &*replica)?;
         *lock(&shared.stats) = JournalStats {
             replayed: found.replayed,
             torn_bytes: found.log.torn_bytes,

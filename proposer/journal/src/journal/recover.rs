@@ -107,6 +107,18 @@ pub(crate) fn recover(
     })
 }
 
+/// Restores everything, and lets the replica refuse the result before the journal writes.
+pub(super) fn recover_for_start(
+    state_dir: &StateDir,
+    options: &JournalOptions,
+    replica: &dyn Replica,
+) -> Result<(Recovered, Tail), StartError> {
+    replica.begin_catch_up();
+    let recovered = recover(state_dir, options, replica, None)?;
+    replica.end_catch_up().map_err(StartError::Refused)?;
+    Ok(recovered)
+}
+
 /// Checks that a replay which began at `position` has reached everything that the directory is known to have had.
 fn check_end(
     state_dir: &StateDir,

@@ -144,6 +144,14 @@ impl Cluster for Instance {
         Some(STATE_BYTES_MAX)
     }
 
+    fn other_programs(&self) -> Vec<proposer::MemberProgram> {
+        if !self.process.is_current() {
+            return Vec::new();
+        }
+        self.shared
+            .look(|state| state.other_programs(Instant::now()))
+    }
+
     fn stats(&self) -> ClusterStats {
         if !self.process.is_current() {
             return ClusterStats::default();

@@ -1,10 +1,11 @@
-//! The instances that run, who leads, and who may. All of it only times elections and informs operators; no commit depends on it.
+//! The instances that run, who leads, and who may. It times elections, informs operators, and lets a store spare an earlier release.
+//! The order and the durability of commits do not depend on it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use proposer::kit::WeakReplica;
-use proposer::{ClusterStats, MemberStats, Peer, Replica, Term};
+use proposer::{ClusterStats, MemberProgram, MemberStats, Peer, Replica, Term};
 
 use crate::options::PostgresOptions;
 use crate::tables::listing::{Heartbeat, Listing};
@@ -37,6 +38,7 @@ impl Roster {
             name: options.name.clone(),
             formats: Vec::new(),
             reads: Vec::new(),
+            build: None,
             is_able: true,
         };
         Self {
@@ -59,6 +61,7 @@ impl Roster {
 
     pub(super) fn connect(&mut self, replica: &Arc<dyn Replica>) {
         self.own.said.formats = replica.formats();
+        self.own.said.build = Some(replica.build());
         self.replica.connect(replica);
     }
 
@@ -150,13 +153,38 @@ impl Roster {
         self.is_led_by_another().then(|| Peer::new(name()))
     }
 
-    /// Returns an instance that would stop if `candidate` led. Formats that have led before are in the log anyway.
+    /// Returns an instance that would stop if `candidate` led. One that cannot read the committed state stops anyway.
     fn victim_of(&self, candidate: &Heartbeat, now: Instant) -> Option<&Heartbeat> {
         let own = self.is_in_contact(now).then_some(&self.own.said);
         let mut running = self.running_others(now).chain(own);
-        running
-            .find(|it| it.formats != candidate.formats && !it.reads.contains(&candidate.id))
-            .filter(|_| candidate.formats != self.leader_formats)
+        if candidate.formats == self.leader_formats {
+            // This instance can judge only its own formats.
+            return running
+                .find(|it| candidate.formats == self.own.said.formats && self.is_spared(it));
+        }
+        running.find(|it| it.formats != candidate.formats && !it.reads.contains(&candidate.id))
+    }
+
+    /// Whether the replica refuses writes for the sake of an instance.
+    fn is_spared(&self, other: &Heartbeat) -> bool {
+        other.formats != self.own.said.formats
+            && self.replica.has_unwritten_formats_for(&other.formats)
+    }
+
+    /// Whether an instance of an earlier release has returned, and should lead in place of this one.
+    pub(super) fn should_make_way(&self, now: Instant) -> bool {
+        self.running_others(now).any(|it| self.is_spared(it)) && self.has_successor(now)
+    }
+
+    pub(super) fn programs(&self, now: Instant) -> Vec<MemberProgram> {
+        let program = |other: &Instance| {
+            let mut program = MemberProgram::default();
+            (program.id, program.build) = (other.said.id.cast_unsigned(), other.said.build);
+            (program.formats, program.is_running) =
+                (other.said.formats.as_slice().into(), now < other.lease_end);
+            program
+        };
+        self.others.iter().map(program).collect()
     }
 
     /// Whether this instance may stand for an election. After an outage, the first instance that is back does not know all others yet.

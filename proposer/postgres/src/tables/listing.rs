@@ -20,6 +20,8 @@ pub(crate) struct Heartbeat {
     pub(crate) formats: Vec<u8>,
     /// The instances with other formats that it can read.
     pub(crate) reads: Vec<i64>,
+    /// Its build; `None` for release 0.2. The table has no column for it, so its complement follows the positive IDs of `reads`.
+    pub(crate) build: Option<u64>,
     /// Whether it could do the work of a leader.
     pub(crate) is_able: bool,
 }
@@ -62,12 +64,13 @@ impl Heartbeat {
         let options = &target.options;
         // After two missed heartbeats, the lease of an instance with the same outage may have ended.
         let gap_max = options.heartbeat() * 5 / 2;
+        let build = self.build.map(|build| !(build.cast_signed() & i64::MAX));
         statement!(
             sql::HEARTBEAT,
             self.id,
             self.name.clone(),
             self.formats.clone(),
-            self.reads.clone(),
+            Vec::from_iter(self.reads.iter().copied().chain(build)),
             self.is_able,
             cursor.seq,
             millis(options.lease),
@@ -98,12 +101,15 @@ impl Listing {
         for row in rows {
             let Some(id) = row.try_get("id")? else { break };
             let left = row.try_get::<_, i64>("left_ms")?.unsigned_abs();
+            let mut reads: Vec<i64> = row.try_get("reads")?;
+            let build = reads.pop_if(|it| *it < 0).map(|it| (!it).cast_unsigned());
             others.push(Listed {
                 heartbeat: Heartbeat {
                     id,
                     name: row.try_get("name")?,
                     formats: formats(row, "formats")?,
-                    reads: row.try_get("reads")?,
+                    reads,
+                    build,
                     is_able: row.try_get("is_able")?,
                 },
                 lag: row.try_get("lag")?,

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use proposer::kit::STATE_BYTES_MAX;
 use proposer::{
     AbortReason, Cluster, ClusterFuture, ClusterStats, Comparer, Confirmation, ForwardError,
-    Handler, MemberStats, Quorum, Term,
+    Handler, MemberProgram, MemberStats, Quorum, Term,
 };
 
 use crate::base::sync::lock;
@@ -90,6 +90,13 @@ impl Cluster for Raft {
         let mut reason = lock(&self.shared.intake).no_space(entry_bytes);
         self.shared.locate_disk(&mut reason);
         Err(reason)
+    }
+
+    fn other_programs(&self) -> Vec<MemberProgram> {
+        if !self.process.is_current() {
+            return Vec::new();
+        }
+        self.shared.peers.programs()
     }
 
     fn stats(&self) -> ClusterStats {

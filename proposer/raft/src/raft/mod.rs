@@ -263,7 +263,7 @@ impl Raft {
 impl Raft {
     /// Saves the state of this member, and removes the log before it. The member does this by itself when its log has grown.
     ///
-    /// Call it on all members before you install a release that no longer reads what earlier ones have written.
+    /// Call it on all members before you install a release that no longer reads the old records in the log.
     ///
     /// While the state cannot be saved, the member logs the cause and tries again every second, and the request keeps waiting.
     pub fn compact_now(&self) -> Request<()> {

@@ -4,14 +4,16 @@
 //! leader. So members that have moved find each other, although only a leader can change the addresses in the log.
 //!
 //! A report contains whether the sender's disk is full, its address, the addresses of the members that it has heard recently, what
-//! each member has [stored](crate::shared::stored_positions), and whether a flush of the sender is overdue.
+//! each member has [stored](crate::shared::stored_positions), whether a flush of the sender is overdue, and its build. Release 0.2 sends
+//! no build.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use proposer::MemberProgram;
 use proposer_journal::internal::ADVICE;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -26,6 +28,8 @@ use crate::shared::stored_positions::{self, Stored};
 pub(crate) struct Peers {
     /// The ID of this member.
     id: u64,
+    /// Its [build](proposer::Replica::build), once it has a replica.
+    pub(crate) build: OnceLock<u64>,
     silence_max: Duration,
     is_disk_full: Arc<AtomicBool>,
     pub(crate) acknowledgements: Acknowledgements,
@@ -45,7 +49,6 @@ struct State {
 
 /// What is known about one other member.
 #[derive(Clone, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Contact {
     /// Its address according to the log; `None` if the log does not list it.
     pub(crate) listed: Option<String>,
@@ -59,8 +62,9 @@ pub(crate) struct Contact {
     broken_at: Option<Instant>,
     pub(crate) is_disk_full: bool,
     is_flush_overdue: bool,
-    /// Whether it writes the same formats as this member.
-    pub(crate) has_same_formats: bool,
+    /// The formats in which it writes, once it has said them.
+    pub(crate) formats: Option<Arc<[u8]>>,
+    build: Option<u64>,
 }
 
 impl Contact {
@@ -78,6 +82,7 @@ impl Peers {
     ) -> Self {
         Self {
             id,
+            build: OnceLock::new(),
             silence_max,
             is_disk_full,
             acknowledgements: Acknowledgements::default(),
@@ -107,6 +112,24 @@ impl Peers {
     pub(crate) fn contact(&self, peer: u64) -> Contact {
         let state = lock(&self.state);
         state.contacts.get(&peer).cloned().unwrap_or_default()
+    }
+
+    /// Implements [`Cluster::other_programs`](proposer::Cluster::other_programs).
+    pub(crate) fn programs(&self) -> Vec<MemberProgram> {
+        let (state, mut programs) = (lock(&self.state), Vec::new());
+        for (id, contact) in &state.contacts {
+            let is_lost = contact.formats.is_none() && contact.is_unreachable;
+            if *id == self.id || contact.listed.is_none() || is_lost {
+                continue;
+            }
+            let mut program = MemberProgram::default();
+            (program.id, program.build) = (*id, contact.build);
+            program.formats = contact.formats.clone().unwrap_or_default();
+            program.is_running =
+                contact.formats.is_some() && contact.is_heard() && !contact.is_unreachable;
+            programs.push(program);
+        }
+        programs
     }
 
     /// Records the members that the log lists, and forgets those that it has ceased to list.
@@ -209,6 +232,9 @@ impl Peers {
         }
         stored_positions::encode(&self.stored.positions(), out);
         out.push(self.flushes.overdue().is_some().into());
+        if let Some(build) = self.build.get() {
+            out.number(*build);
+        }
     }
 
     /// Reads the report of another member. Ignores what later releases append to it.
@@ -228,7 +254,10 @@ impl Peers {
             self.stored.raise(member, entry);
         }
         let is_flush_overdue = from.flag()?;
-        self.hear(peer, |peer| peer.is_flush_overdue = is_flush_overdue);
+        let build = (!from.0.is_empty()).then(|| from.number()).transpose()?;
+        self.hear(peer, |peer| {
+            (peer.is_flush_overdue, peer.build) = (is_flush_overdue, build);
+        });
         self.check_own_log()
     }
 }
@@ -271,10 +300,15 @@ mod tests {
         }
         let receiver = peers(3);
         *report.last_mut().unwrap() = 0;
-        report.extend(b"a later field");
+        report.extend(b"\x07a later field");
         for (report, is_overdue) in [(WITH_OVERDUE_FLUSH, true), (&report[..], false)] {
             receiver.read_report(1, report).unwrap();
             assert_eq!(receiver.is_flush_overdue(1), is_overdue);
         }
+        assert_eq!(receiver.contact(1).build, Some(7));
+        sender.build.set(7).unwrap();
+        report.clear();
+        sender.write_report("new", &mut report);
+        assert_eq!(report, [WITH_OVERDUE_FLUSH, &[7]].concat());
     }
 }

@@ -64,6 +64,21 @@ pub enum AdminCommand {
     /// Succeeds at once on a follower. Fails if no other member can take over.
     #[non_exhaustive]
     HandOver,
+    /// Save a checkpoint now, and remove the log before it
+    ///
+    /// The service also does this by itself. Run it before you install a release that no longer reads what earlier ones have written: on
+    /// each member, or on the leader of instances.
+    #[non_exhaustive]
+    Compact,
+    /// Store the old records of a table anew, as this release writes them
+    ///
+    /// Run it on the leader, once all members have this release. Each rewritten object gets a new version, and keeps its values and times.
+    /// After a `compact`, the table no longer needs its old structs, aliases and declarations. Repeating the command is safe.
+    #[non_exhaustive]
+    Rewrite {
+        /// The name of the table
+        table: String,
+    },
 }
 
 /// The subcommands of [`AdminCommand::Member`].
@@ -195,6 +210,8 @@ impl AdminCommand {
                 wait_seconds,
             },
             Self::HandOver => Request::HandOver,
+            Self::Compact => Request::Compact,
+            Self::Rewrite { table } => Request::Rewrite { table },
         };
         client::send(socket, &request)
     }

@@ -55,6 +55,10 @@ pub(super) enum Request {
     },
     /// Asks for the position of a backup. Its beginning follows as for [`Request::Restore`]. Release 0.2.14 refuses this request.
     PositionOf,
+    Compact,
+    Rewrite {
+        table: String,
+    },
 }
 
 /// The last answer is `Status`, `Done` or `Failed`, or the `Position` that [`Request::PositionOf`] asks for.
@@ -115,6 +119,7 @@ mod tests {
     fn messages_keep_their_format() {
         assert_kept(include_str!("../../tests/fixtures/admin-1.jsonl"), 6);
         assert_kept(include_str!("../../tests/fixtures/admin-1-init.jsonl"), 2);
+        assert_kept(include_str!("../../tests/fixtures/admin-1-builds.jsonl"), 2);
         assert_kept(include_str!("../../tests/fixtures/admin-1-place.jsonl"), 1);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
         assert_kept(

@@ -6,17 +6,14 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 
 use proposer::{AbortReason, Key, RestoreError};
+use store_core::internal::offline::unknown_fields;
 use store_core::{RestoreStateError, Schema, Snapshot, Store, TransactionError};
 
 use crate::Result;
 use crate::admin::message::{self, Answer};
-use crate::admin::status::noun;
-use crate::fields::ON_LOAD;
-use crate::format::describe_dropped;
+use crate::admin::status::check_leader;
+use crate::format::describe_unknown;
 use crate::place::Place;
-
-const DROPPED: &str =
-    "\nThis program does not know these fields of the backup, and a restore drops them:";
 
 /// Runs one restore at a time, because each holds a further state in memory.
 #[derive(Default)]
@@ -41,14 +38,15 @@ impl Restorer {
         if let Err(TryLockError::WouldBlock) = turn {
             return Err("another restore is running; try again when it has ended".into());
         }
-        check_leader(store)?;
+        // Before the command has sent a large backup in vain.
+        check_leader(store, "restores")?;
         message::send(stream, &Answer::Ready)?;
         // If the command was interrupted meanwhile, it cannot get the comparison, which cancels the restore.
         let from = &mut BufReader::new(stream);
-        let restored = store.restore_if(from, key, ON_LOAD, &mut |saved, dropped| {
+        let restored = store.restore_if(from, key, &mut |saved| {
             let place = place.map_or(String::new(), |it| it.line() + "\n");
             let comparison =
-                compare(&store.view(), saved) + &place + &describe_dropped(dropped, DROPPED);
+                compare(&store.view(), saved) + &place + &describe_unknown(&unknown_fields(saved));
             message::send(stream, &Answer::Comparison(comparison)).is_ok() && is_confirmed
         });
         let why = match restored {
@@ -67,23 +65,6 @@ impl Restorer {
         };
         Err(format!("nothing was changed: {why}").into())
     }
-}
-
-/// Fails before the command has sent a large backup in vain.
-fn check_leader<S: Schema>(store: &Store<S>) -> Result {
-    let Some(cluster) = store.cluster().filter(|it| it.leading_term().is_none()) else {
-        return Ok(());
-    };
-    let (stats, noun) = (cluster.stats(), noun(store));
-    let mut others = stats.members.iter().filter(|it| it.id != stats.id);
-    let why = match others.find(|it| it.is_leader) {
-        Some(leader) => format!(
-            "run the command on {noun} {} at {}",
-            leader.id, leader.address
-        ),
-        None => format!("this {noun} knows none, and `status` shows why"),
-    };
-    Err(format!("only the leader restores; {why}").into())
 }
 
 fn advise(error: &RestoreError) -> String {

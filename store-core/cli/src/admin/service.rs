@@ -4,11 +4,12 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::net::UnixStream;
 
 use proposer::{Cluster, RequestError};
-use store_core::internal::offline::{dropped_from_first_backup, log_key};
+use store_core::internal::offline::log_key;
 use store_core::{BackupError, BackupReport, Schema, Store};
 
 use crate::Result;
 use crate::admin::former_backup;
+use crate::admin::maintenance::{self, Compaction};
 use crate::admin::message::{self, Answer, Request};
 use crate::admin::restorer::Restorer;
 use crate::admin::status::{Status, noun};
@@ -21,6 +22,7 @@ const PIECE_BYTES: usize = 1 << 16;
 pub(super) struct Service<S: Schema> {
     pub(super) store: Store<S>,
     pub(super) member: Option<Box<dyn Member>>,
+    pub(super) compaction: Option<Compaction>,
     pub(super) restorer: Restorer,
     /// `None` if the program has opened its log by itself.
     pub(super) place: Option<OpenPlace>,
@@ -51,8 +53,7 @@ impl<S: Schema> Service<S> {
             (Request::Init { has_backup }, Some(member)) => {
                 let _turn = self.restorer.await_turn();
                 member.found(has_backup, stream)?;
-                let dropped = has_backup.then(|| dropped_from_first_backup(&self.store));
-                let report = Creation { place, dropped, prefix: &self.prefix }.describe(&self.store, "");
+                let report = Creation { place, has_source: has_backup, prefix: &self.prefix }.describe(&self.store, "");
                 tracing::warn!("`init` has {report}");
                 Ok(Answer::Done(report))
             }
@@ -66,6 +67,8 @@ impl<S: Schema> Service<S> {
                 let place = place.map_or(String::new(), |it| format!("\n{}", it.line()));
                 Ok(Answer::Done(format!("{report}\nepoch {epoch}{place}")))
             }
+            (Request::Compact, _) => maintenance::compact(&self.store, self.compaction.as_ref()).map(Answer::Done),
+            (Request::Rewrite { table }, _) => maintenance::rewrite(&self.store, &table).map(Answer::Done),
             (Request::PositionOf, _) => former_backup::answer(log_key(&self.store).as_ref(), stream),
             (Request::Restore { is_confirmed, key }, _) => {
                 self.restorer.run(&self.store, place, stream, key.map(Into::into), is_confirmed).map(Answer::Done)
@@ -80,7 +83,7 @@ impl<S: Schema> Service<S> {
             (_, None) if self.store.cluster().is_some() => {
                 Err("the program has not given its member to the socket; it must call `AdminSocket::member`".into())
             }
-            (_, None) => Err("the service is no member of a cluster, so it has only `status`, `backup` and `restore`".into()),
+            (_, None) => Err("the service is no member of a cluster, so it has neither `member` nor `hand-over`".into()),
         }
     }
 
@@ -172,6 +175,8 @@ impl Member for std::sync::Arc<proposer_raft::Raft> {
             Request::Status
             | Request::Backup { .. }
             | Request::PositionOf
+            | Request::Compact
+            | Request::Rewrite { .. }
             | Request::Restore { .. }
             | Request::Init { .. } => {
                 unreachable!("the service answers these")

@@ -11,6 +11,7 @@ use std::{fmt, thread};
 
 use proposer::internal::threads;
 use proposer::process::Process;
+use proposer_journal::Journal;
 use store_core::{Schema, Store};
 
 use crate::Result;
@@ -59,21 +60,39 @@ struct Running {
 struct Turn(Arc<Running>);
 
 impl<S: Schema> AdminSocket<S> {
-    /// Offers `status`, `backup` and `restore` for a store on any log, and `hand-over` for an instance on PostgreSQL.
+    /// Offers `status`, `backup`, `restore` and `rewrite` for a store on any log, and `hand-over` for an instance on PostgreSQL.
     pub fn new(store: &Store<S>) -> Self {
         Self(Service {
             store: store.clone(),
             member: None,
+            compaction: None,
             restorer: Restorer::default(),
             place: None,
             prefix: Prefix::default(),
         })
     }
 
-    /// Also offers `member` and `hand-over`. Pass the member that the store runs on. Needs the feature `raft`.
+    /// Also offers `compact`. Pass the journal that the store runs on.
+    pub fn journal(mut self, journal: &Arc<Journal>) -> Self {
+        let journal = Arc::clone(journal);
+        self.0.compaction = Some(Box::new(move || Ok(journal.compact_now().map(drop)?)));
+        self
+    }
+
+    /// Also offers `compact`. Pass the log that the store runs on. Needs the feature `postgres`.
+    #[cfg(feature = "postgres")]
+    pub fn postgres(mut self, log: &Arc<proposer_postgres::Postgres>) -> Self {
+        let log = Arc::clone(log);
+        self.0.compaction = Some(Box::new(move || Ok(log.compact_now()?)));
+        self
+    }
+
+    /// Also offers `member`, `hand-over` and `compact`. Pass the member that the store runs on. Needs the feature `raft`.
     #[cfg(feature = "raft")]
     pub fn member(mut self, raft: &Arc<proposer_raft::Raft>) -> Self {
-        self.0.member = Some(Box::new(Arc::clone(raft)));
+        let raft = Arc::clone(raft);
+        self.0.member = Some(Box::new(Arc::clone(&raft)));
+        self.0.compaction = Some(Box::new(move || Ok(raft.compact_now().wait()?)));
         self
     }
 

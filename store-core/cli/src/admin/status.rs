@@ -1,12 +1,16 @@
 //! What `status` reports. It comes from the memory of one process, so it needs no quorum and no disk.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use proposer::ClusterStats;
 use serde::{Deserialize, Serialize};
+use store_core::internal::offline::{self, UnknownFields};
 use store_core::{Problem, ProblemKind, Schema, Store};
 
+use crate::Result;
+use crate::format::{LISTED_MAX, describe_unknown};
 use crate::place::Place;
 
 /// Times are in seconds since 1970. IDs and epochs are text, because many JSON programs round large numbers.
@@ -23,6 +27,19 @@ pub(crate) struct Status {
     /// A program that opens its log by itself sends none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) place: Option<Place>,
+    /// Release 0.2 sends none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    program: Option<Program>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    unknown_fields: UnknownFields,
+}
+
+/// The build of a member, and the format of each of its tables.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Program {
+    /// `None` for release 0.2.
+    build: Option<String>,
+    formats: BTreeMap<String, u32>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,12 +70,32 @@ struct Member {
     is_in_contact: bool,
     is_flush_overdue: bool,
     lag: u64,
+    /// `None` until the member has said it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    program: Option<Program>,
 }
 
 /// Returns what operators call this process.
 pub(super) fn noun<S: Schema>(store: &Store<S>) -> &'static str {
     let instances = store.cluster().and_then(proposer::Cluster::as_instances);
     instances.map_or("member", |_| "instance")
+}
+
+/// Fails on a follower, and names the leader. `does` says what only the leader does.
+pub(super) fn check_leader<S: Schema>(store: &Store<S>, does: &str) -> Result {
+    let Some(cluster) = store.cluster().filter(|it| it.leading_term().is_none()) else {
+        return Ok(());
+    };
+    let (stats, noun) = (cluster.stats(), noun(store));
+    let mut others = stats.members.iter().filter(|it| it.id != stats.id);
+    let why = match others.find(|it| it.is_leader) {
+        Some(leader) => format!(
+            "run the command on {noun} {} at {}",
+            leader.id, leader.address
+        ),
+        None => format!("this {noun} knows none, and `status` shows why"),
+    };
+    Err(format!("only the leader {does}; {why}").into())
 }
 
 impl Status {
@@ -75,6 +112,18 @@ impl Status {
             (ProblemKind::NoState, Some(advice)) => advice.to_owned(),
             _ => problem.to_string(),
         };
+        let (build, formats) = offline::program(store);
+        let own = Program::of(Some(build), &formats);
+        let others = store
+            .cluster()
+            .map_or_default(proposer::Cluster::other_programs);
+        let program_of =
+            |stats: &ClusterStats, member: u64| match others.iter().find(|it| it.id == member) {
+                Some(other) if !other.formats.is_empty() => {
+                    Some(Program::of(other.build, &other.formats))
+                }
+                _ => (member == stats.id).then(|| own.clone()),
+            };
         Self {
             has_state: view.has_state(),
             version: view.version().get(),
@@ -86,8 +135,17 @@ impl Status {
                 bytes: log.bytes,
                 last_checkpoint: log.last_checkpoint.map(seconds),
             }),
-            cluster: cluster.map(|stats| Cluster::of(stats, instances.is_some())),
+            cluster: cluster.map(|stats| {
+                Cluster::of(&stats, instances.is_some(), |member| {
+                    program_of(&stats, member)
+                })
+            }),
             place: place.cloned(),
+            unknown_fields: offline::unknown_fields(&view)
+                .into_iter()
+                .take(LISTED_MAX)
+                .collect(),
+            program: Some(own),
         }
     }
 
@@ -114,19 +172,51 @@ impl Status {
     }
 }
 
+impl Program {
+    fn of(build: Option<u64>, formats: &[u8]) -> Self {
+        let formats = offline::parse_formats(formats)
+            .unwrap_or_default()
+            .into_iter();
+        Self {
+            build: build.map(|build| format!("{build:012x}")),
+            formats: formats
+                .map(|(table, format)| (table.to_owned(), format))
+                .collect(),
+        }
+    }
+
+    fn build(&self) -> &str {
+        self.build.as_deref().unwrap_or("release 0.2")
+    }
+
+    /// Lists the tables with their formats.
+    fn formats(&self) -> String {
+        let formats = self
+            .formats
+            .iter()
+            .map(|(table, format)| format!("{table} {format}"));
+        Vec::from_iter(formats).join(", ")
+    }
+}
+
 impl Cluster {
-    fn of(stats: ClusterStats, has_instances: bool) -> Self {
-        let members = stats.members.into_iter().map(|member| Member {
+    fn of(
+        stats: &ClusterStats,
+        has_instances: bool,
+        program_of: impl Fn(u64) -> Option<Program>,
+    ) -> Self {
+        let members = stats.members.iter().map(|member| Member {
             id: member.id.to_string(),
-            address: member.address,
+            address: member.address.clone(),
             is_voter: member.is_voter,
             is_leader: member.is_leader,
             is_in_contact: member.is_in_contact,
             is_flush_overdue: member.is_flush_overdue,
             lag: member.lag,
+            program: program_of(member.id),
         });
         Self {
-            id: stats.cluster_id,
+            id: stats.cluster_id.clone(),
             member: stats.id.to_string(),
             term: stats.term.get(),
             certificate_expiry: stats.certificate_expiry.map(seconds),
@@ -177,14 +267,36 @@ impl fmt::Display for Status {
         if let Some(place) = &self.place {
             line("place", place.to_string())?;
         }
+        if let Some(program) = &self.program {
+            line("build", program.build().to_owned())?;
+            line("formats", program.formats())?;
+        }
         for problem in &self.problems {
             line("problem", problem.clone())?;
         }
-        match &self.cluster {
-            Some(cluster) if !cluster.members.is_empty() => write_members(f, cluster),
-            _ => Ok(()),
+        if let Some(cluster) = self.cluster.as_ref().filter(|it| !it.members.is_empty()) {
+            write_members(f, cluster)?;
+            write_other_formats(f, cluster, self.program.as_ref())?;
+        }
+        f.write_str(&describe_unknown(&self.unknown_fields))
+    }
+}
+
+/// Lists the formats of each member that has other ones than `own`.
+fn write_other_formats(
+    f: &mut fmt::Formatter<'_>,
+    cluster: &Cluster,
+    own: Option<&Program>,
+) -> fmt::Result {
+    for Member { id, program, .. } in &cluster.members {
+        if let Some(other) = program
+            .as_ref()
+            .filter(|it| own.is_some_and(|own| own.formats != it.formats))
+        {
+            writeln!(f, "{id} has other formats: {}", other.formats())?;
         }
     }
+    Ok(())
 }
 
 fn write_members(f: &mut fmt::Formatter<'_>, cluster: &Cluster) -> fmt::Result {
@@ -198,7 +310,11 @@ fn write_members(f: &mut fmt::Formatter<'_>, cluster: &Cluster) -> fmt::Result {
         .iter()
         .map(|member| member.id.len())
         .fold("ID".len(), usize::max);
-    writeln!(f, "\n{:width$}  ROLE      HEALTH      LAG     {last}", "ID")?;
+    writeln!(
+        f,
+        "\n{:width$}  ROLE      HEALTH      LAG     BUILD         {last}",
+        "ID"
+    )?;
     for member in members {
         let role = match (member.is_leader, member.is_voter) {
             (true, _) => "leader",
@@ -213,7 +329,11 @@ fn write_members(f: &mut fmt::Formatter<'_>, cluster: &Cluster) -> fmt::Result {
         let Member {
             id, address, lag, ..
         } = member;
-        writeln!(f, "{id:width$}  {role:8}  {health:10}  {lag:<6}  {address}")?;
+        let build = member.program.as_ref().map_or("not known", Program::build);
+        writeln!(
+            f,
+            "{id:width$}  {role:8}  {health:10}  {lag:<6}  {build:12}  {address}"
+        )?;
     }
     Ok(())
 }

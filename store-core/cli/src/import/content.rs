@@ -8,8 +8,8 @@ use proposer::LogPosition;
 use proposer::internal::ahead::Ahead;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use store_core::internal::offline;
-use store_core::{DynObject, Schema};
+use store_core::Schema;
+use store_core::internal::offline::{self, Decoded};
 
 use super::edits::Edit;
 use super::mistake::located;
@@ -25,7 +25,7 @@ pub(super) struct Content {
     /// The position of the backup.
     pub(super) position: LogPosition,
     /// For each table.
-    pub(super) objects: Vec<Vec<DynObject>>,
+    pub(super) objects: Vec<Vec<Decoded>>,
     pub(super) rows: Vec<Rows>,
     pub(super) edits: Vec<Edit>,
     /// The fingerprints of the other objects.
@@ -124,19 +124,20 @@ impl Content {
             origin,
             edited,
         } = imported;
-        let rows = &mut self.rows[object.ordinal()];
+        let ordinal = object.object().ordinal();
+        let rows = &mut self.rows[ordinal];
         rows.lines.push(line);
         rows.edited += usize::from(edited.is_some());
         match edited {
             Some(name) => self.edits.push(Edit {
                 line,
                 name,
-                object: object.clone(),
+                object: object.object().clone(),
                 origin,
             }),
             None => self.unchanged.push(fingerprint),
         }
-        self.objects[object.ordinal()].push(object);
+        self.objects[ordinal].push(object);
     }
 }
 

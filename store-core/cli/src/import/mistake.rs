@@ -2,9 +2,9 @@
 
 use std::error::Error;
 
+use store_core::internal::json_fields::field_at;
 use store_core::internal::offline::excerpt;
 
-use crate::fields::field_at;
 use crate::values::Value;
 
 /// Describes an error in the JSON that begins at the byte `start` of a value.

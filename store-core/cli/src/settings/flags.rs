@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use clap::builder::TypedValueParser as _;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args};
+use clap::{ArgAction, ArgMatches, Args};
 use proposer::MemberId;
 
 use crate::prefix::Prefix;
-use crate::settings::values::{Secret, line, mebibytes, member, path, text, variable};
+use crate::settings::values::{Secret, line, mebibytes, member, path, switch, text, variable};
 
 const QUOTA_MIB: u32 = 32;
 
@@ -33,6 +34,11 @@ pub(super) struct Flags {
     #[arg(long, env = variable("ADMIN_SOCKET"), value_name = "PATH", global = true, help_heading = STORE)]
     #[arg(value_parser = path())]
     pub(super) admin_socket: Option<PathBuf>,
+    /// Try a new release: never make the first write of a table or a format, so that the previous release can return
+    #[arg(long, env = variable("CANARY"), help_heading = STORE)]
+    #[arg(value_parser = text().try_map(|it| switch(&it)), value_name = "true|false", hide_default_value = true)]
+    #[arg(action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "false", default_missing_value = "true")]
+    pub(super) canary: bool,
 
     /// The database, as `postgres://USER@HOST:PORT/DATABASE`
     #[arg(long, env = variable("DATABASE_URL"), value_name = "URL", global = true, help_heading = POSTGRES, hide_env_values = true)]

@@ -4,17 +4,14 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use proposer::Key;
 use proposer_journal::Journal;
-use proposer_journal::internal::{StoppedDir, Vault, has_data, has_log};
-use store_core::internal::offline::{DroppedFields, dropped_from_first_backup, load_inspected};
+use proposer_journal::internal::{Vault, has_data, has_log};
 use store_core::{Schema, Store};
 
 use crate::creation::{Creation, IF_MISSING, SALVAGE};
-use crate::fields::ON_LOAD;
 use crate::place::OpenPlace;
+use crate::settings::StoreSettings;
 use crate::settings::values::expect_plain_dir;
-use crate::settings::{StoreSettings, key_of};
 use crate::{Result, input};
 
 pub(super) fn open<S: Schema>(
@@ -51,8 +48,6 @@ pub(super) fn init<S: Schema>(
         .filter(|from| !input::is_dir(from))
         .map(input::open_backup)
         .transpose()?;
-    let damaged = from.filter(|from| input::is_dir(from));
-    let of_salvage = damaged.map(|it| dropped_by_salvage::<S>(it, key_of(settings)));
     let journal = lock(settings, dir)?;
     // Another `init` may have held the lock.
     expect_no_data(settings, dir)?;
@@ -71,20 +66,12 @@ pub(super) fn init<S: Schema>(
     }
     let creation = Creation {
         place: Some(&OpenPlace::directory(dir)?.place),
-        dropped: of_salvage.or_else(|| from.map(|_| dropped_from_first_backup(&store))),
+        has_source: from.is_some(),
         prefix: &settings.prefix,
     };
     let report = creation.describe(&store, &salvage);
     store.close();
     Ok(report)
-}
-
-/// Rehearses a salvage. The real one reports its errors.
-fn dropped_by_salvage<S: Schema>(dir: &Path, key: Option<&Key>) -> DroppedFields {
-    let (_, _, dropped) = load_inspected::<S, _>(ON_LOAD, |replica| {
-        StoppedDir::open(dir, key)?.salvage_journal(replica, None)
-    });
-    dropped
 }
 
 fn lock(settings: &StoreSettings, dir: &Path) -> Result<Journal> {

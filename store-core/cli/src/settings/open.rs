@@ -43,7 +43,7 @@ impl StoreSettings {
             Log::Journal(dir) => {
                 let (store, log) = journal::open(self, dir)?;
                 (
-                    AdminSocket::new(&store),
+                    AdminSocket::new(&store).journal(&log),
                     OpenPlace::directory(dir)?,
                     store,
                     log,
@@ -52,7 +52,12 @@ impl StoreSettings {
             #[cfg(feature = "postgres")]
             Log::Postgres(url) => {
                 let (store, log, place) = super::postgres::open(self, url)?;
-                (AdminSocket::new(&store), OpenPlace::of(place), store, log)
+                (
+                    AdminSocket::new(&store).postgres(&log),
+                    OpenPlace::of(place),
+                    store,
+                    log,
+                )
             }
             #[cfg(feature = "raft")]
             Log::Member(member) => {

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use proposer::{DatabaseProblem, StartError};
 use proposer_postgres::{Database, Postgres, PostgresOptions, probe};
-use store_core::internal::offline::dropped_from_first_backup;
 use store_core::{Schema, Store};
 
 use crate::creation::{Creation, IF_MISSING};
@@ -58,7 +57,7 @@ pub(super) fn init<S: Schema>(
     let store = store.map_err(advise)?;
     let creation = Creation {
         place: Some(&place(&database, schema)),
-        dropped: from.map(|_| dropped_from_first_backup(&store)),
+        has_source: from.is_some(),
         prefix: &settings.prefix,
     };
     let report = creation.describe(&store, "");

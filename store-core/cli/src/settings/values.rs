@@ -43,6 +43,15 @@ pub(super) fn line(text: &str) -> &str {
     text.trim_end_matches(LINE_BREAKS)
 }
 
+/// Reads the variable of a flag without a value.
+pub(super) fn switch(text: &str) -> std::result::Result<bool, &'static str> {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "true" | "1" => Ok(true),
+        "false" | "0" | "" => Ok(false),
+        _ => Err("write `true` or `false`"),
+    }
+}
+
 pub(super) fn text() -> impl TypedValueParser<Value = String> {
     StringValueParser::new().map(|text| line(&text).to_owned())
 }

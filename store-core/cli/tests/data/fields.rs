@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use proposer::Loopback;
 use proposer_journal::{Journal, JournalOptions};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use store_core::{Meta, Object, Store, schema};
+use store_core::{Meta, Object, Read as _, Store, schema};
 
 use crate::support::*;
 
@@ -68,7 +69,7 @@ fn listed(report: &str) -> Vec<&str> {
 
 /// All three commands dropped them without a word.
 #[test]
-fn each_command_counts_the_current_objects_that_have_a_dropped_field() {
+fn check_predicts_the_refusal_of_an_unknown_field_and_an_export_keeps_that_field() {
     let site = Site::new();
     let journal =
         Arc::new(Journal::open_or_create(site.path("data"), JournalOptions::default()).unwrap());
@@ -83,18 +84,41 @@ fn each_command_counts_the_current_objects_that_have_a_dropped_field() {
     site.export(&store).unwrap();
     store.close();
     for source in ["data", "saved"] {
-        let report = site.run::<Nodes>(&format!("check {source}")).unwrap();
-        assert_eq!(listed(&report), ["3  node.zone"], "{report}");
+        let refusal = site.run::<Nodes>(&format!("check {source}")).unwrap_err();
+        assert_has(&refusal, "the field `zone` of node `");
+        assert_has(&refusal, "` and 2 more is not read");
         let export = site.run::<Nodes>(&format!("export {source}")).unwrap();
-        assert_eq!(
-            listed(&site.import::<Nodes>(export).unwrap()),
-            ["3  node.zone"]
-        );
+        site.import::<Nodes>(export).unwrap();
+        let view = site.restored::<Other>("new.backup").view();
+        let zones = [2, 4].map(|id| view.get::<AnyNode>(&id).unwrap().fields["zone"].clone());
+        assert_eq!(zones, [json!({"name": "a"}), json!("b")]);
     }
 }
 
 #[test]
-fn a_field_is_dropped_only_if_its_value_does_not_matter() {
+fn check_counts_the_objects_of_a_retired_table() {
+    #[derive(Debug, Serialize, Deserialize, Object)]
+    struct Rack {
+        #[key]
+        id: u8,
+        meta: Meta,
+    }
+    schema! { struct Racks { Rack } const RETIRED_TABLES: &[&str] = &["node"]; }
+
+    let site = Site::new();
+    let store = site.journal();
+    (0..3).for_each(|id| put(&store, id, &json!({})));
+    store.update(|tx| tx.delete::<AnyNode>(&1)).unwrap();
+    site.export(&store).unwrap();
+    store.close();
+    for source in ["data", "saved"] {
+        let report = site.run::<Racks>(&format!("check {source}")).unwrap();
+        assert_has(&report, "2             -  node, which is retired");
+    }
+}
+
+#[test]
+fn a_field_is_unknown_only_if_its_value_does_not_matter() {
     let (proxy, drop) = (
         json!({"type": "Proxy", "port": 80}),
         json!({"type": "Drop", "port": 80}),
@@ -111,13 +135,14 @@ fn a_field_is_dropped_only_if_its_value_does_not_matter() {
         ),
     ] {
         let site = Site::new();
-        let store = site.journal();
+        // Its backup has no list of builds, like one of release 0.2.
+        let store = Store::new(Loopback::new()).unwrap();
         put(&store, 1, &fields);
         let export = site.export(&store).unwrap();
         let report = site.run::<Nodes>("check saved").unwrap();
         let expected = dropped.map(|path| format!("1  node.{path}"));
         assert_eq!(listed(&report), expected.as_slice(), "{fields}");
-        let expected = dropped.map(|path| format!("does not store the field `{path}`"));
+        let expected = dropped.map(|path| format!("the field `{path}` is unknown"));
         match (site.import::<Nodes>(export), expected) {
             (Err(error), Some(expected)) => assert_has(&error, &expected),
             (imported, expected) => assert!(
@@ -140,7 +165,7 @@ fn with_fields(site: &Site, fields: &str) -> String {
 #[test]
 fn an_import_refuses_a_mistyped_null_and_a_key_that_occurs_twice() {
     for (fields, error) in [
-        (r#""ownr":null"#, "does not store the field `ownr`"),
+        (r#""ownr":null"#, "the field `ownr` is unknown"),
         (
             r#""labels":{"a":1,"a":2}"#,
             "the key `labels.a` occurs twice",

@@ -68,12 +68,12 @@ fn a_mistake_is_refused_with_its_line() {
         (
             r#""port":82"#,
             r#""port":82,"prot":1"#,
-            "line 6: the table does not store the field `prot`",
+            "line 6: the field `prot` is unknown",
         ),
         (
             r#""version":2,"created""#,
             r#""version":2,"craeted""#,
-            "line 3: the table does not store the field `meta.craeted`",
+            "line 3: the field `meta.craeted` is unknown",
         ),
         (
             r#""port":82"#,

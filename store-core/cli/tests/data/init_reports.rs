@@ -4,12 +4,12 @@ use std::fs::File;
 
 use proposer_testing::PostgresServer;
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, schema};
+use store_core::{Meta, Object, StoreOptions, schema};
 
 use crate::admin::run;
-use crate::members::site;
-use crate::settings::{init, member, refusal, settings};
-use crate::support::{Site, Tables, assert_has, files};
+use crate::members::{FIRST, site, start_with};
+use crate::settings::{init, refusal, settings};
+use crate::support::{Site, assert_has, files};
 
 /// A worker of a later release.
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
@@ -42,10 +42,14 @@ fn write_later(site: &Site, names: &[String]) {
 
 /// An older image created the service from a newer backup, and printed only the number of objects.
 #[test]
-fn init_names_its_place_and_the_fields_that_it_drops() {
+fn init_refuses_unknown_fields_unless_they_are_kept_and_names_them_and_its_place() {
     let site = site();
     write_later(&site, &["ant".into(), "bee".into()]);
-    let (of_member, _open) = member(&site, "");
+    let keeping = StoreOptions {
+        kept_fields: vec!["worker.owner".into()],
+        ..StoreOptions::default()
+    };
+    let (of_member, _open) = start_with(&site, FIRST, &keeping).unwrap();
     let mut logs = vec![
         (settings(&site, "--data-dir ./one"), "./later", "/one\""),
         (settings(&site, "--data-dir ./two"), "./source", "/two\""),
@@ -61,7 +65,13 @@ fn init_names_its_place_and_the_fields_that_it_drops() {
         let flags = format!("{flags} --database-password-file ./password");
         logs.push((settings(&site, &flags), "./later", "place schema \"jobs\""));
     }
+    let strict = settings(&site, "--data-dir ./strict");
+    for source in ["./later", "./source"] {
+        let refusal = init(&site, &strict, &format!("--from {source}")).unwrap_err();
+        assert_has(&refusal, "STATEHOUSE_KEEP_FIELDS='worker.owner'");
+    }
     for (settings, source, place) in logs {
+        let settings = settings.store_options(keeping.clone());
         let report = init(&site, &settings, &format!("--from {source}")).unwrap();
         assert!(report.starts_with("created the service with 2 objects, as version"));
         assert!(report.ends_with(" 2  worker.owner\n"), "{report}");
@@ -97,15 +107,10 @@ fn a_state_above_its_quota_is_a_problem() {
     let site = Site::new();
     let names: Vec<_> = (0..600).map(|it| format!("{it:2000}")).collect();
     write_later(&site, &names);
-    init(
-        &site,
-        &settings(&site, "--data-dir ./data"),
-        "--from ./later",
-    )
-    .unwrap();
+    std::fs::rename(site.path("source"), site.path("data")).unwrap();
     for (quota, is_above) in [(1, true), (2, false)] {
         let settings = settings(&site, &format!("--data-dir ./data --quota-mib {quota}"));
-        let open = settings.open::<Tables>().unwrap();
+        let open = settings.open::<Later>().unwrap();
         let status = run(&settings.socket().unwrap(), "status").unwrap();
         assert_eq!(
             status.contains("problem      the state is above its quota"),

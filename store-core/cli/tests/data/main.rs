@@ -13,6 +13,7 @@ mod mistakes;
 mod named_log;
 mod plain_and_stowed;
 mod plain_copies;
+mod releases;
 mod restore;
 mod round_trip;
 mod rules;

@@ -40,6 +40,14 @@ pub(crate) fn start(
     site: &Site,
     flags: &str,
 ) -> Result<(StoreSettings, OpenStore<Tables>), String> {
+    start_with(site, flags, &store_core::StoreOptions::default())
+}
+
+pub(crate) fn start_with(
+    site: &Site,
+    flags: &str,
+    store: &store_core::StoreOptions,
+) -> Result<(StoreSettings, OpenStore<Tables>), String> {
     loop {
         let listen = free_address();
         let flags = format!("--data-dir ./data --tls-dir ./tls --listen-members {listen} {flags}");
@@ -49,6 +57,7 @@ pub(crate) fn start(
         };
         let settings = settings(site, &flags)
             .key(Key::from([7; 32]))
+            .store_options(store.clone())
             .raft_options(options);
         match settings.open() {
             Ok(open) => return Ok((settings, open)),

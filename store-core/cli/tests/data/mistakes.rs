@@ -92,9 +92,9 @@ fn a_wrong_file_is_refused_in_little_memory() {
         (format!(r#"{{"all":[{items}]}}"#), "not the header"),
         (
             with(&format!(r#""x":[{items}]"#)),
-            "does not store the field `x`",
+            "the field `x` is unknown",
         ),
-        (with(&fields.join(",")), "does not store the field `f0`"),
+        (with(&fields.join(",")), "the field `f0` is unknown"),
     ] {
         fs::write(site.path("wrong"), &text).unwrap();
         let used = allocation_counter::measure(|| {

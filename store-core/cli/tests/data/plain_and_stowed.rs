@@ -36,9 +36,10 @@ macro_rules! part {
 
 /// Declares a release. It converts the pods of the first release, whose spec is always plain.
 macro_rules! release {
-    ($schema:ident, $pod:ident, $spec:ty $(, $status:ident: $type:ty)?) => {
+    ($schema:ident, $pod:ident, #[$options:meta] $spec:ty $(, $status:ident: $type:ty)?) => {
         #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Object)]
-        #[object(table = "pod", format = 2, older(1 = First<$spec>))]
+        #[object(table = "pod", older(1 = First<$spec>))]
+        #[$options]
         struct $pod {
             #[key]
             id: u64,
@@ -62,18 +63,18 @@ macro_rules! program {
     () => {
         part!(Probe { port: u8, #[serde(default)] path: String });
         part!(Spec2 { #[serde(serialize_with = "hidden")] labels: HashMap<u8, u8>, replicas: u8, probes: Vec<Field<Probe>> });
-        release!(Two, Pod2, Spec2);
+        release!(Two, Pod2, #[object(format = 2)] Spec2);
 
         // Adds fields.
         part!(Spec3 { #[serde(serialize_with = "hidden")] labels: HashMap<u8, u8>, replicas: u8, probes: Vec<Field<Probe>>, user: Option<u8> });
         part!(Status3 { restarts: u8 });
-        release!(Three, Pod3, Spec3, status: Status3);
+        release!(Three, Pod3, #[object(format = 2)] Spec3, status: Status3);
 
         // Adds, renames, reorders and removes fields.
         part!(Probe4 { #[serde(default = "five")] period: u8, #[serde(alias = "port")] target: u8 });
         part!(Spec4 { user: Option<u8>, #[serde(default)] count: u8, probes: Vec<Field<Probe4>>, #[serde(serialize_with = "hidden")] labels: HashMap<u8, u8> });
         part!(Status4 { restarts: u8, reason: Option<String> });
-        release!(Four, Pod4, Spec4, status: Status4);
+        release!(Four, Pod4, #[object(format = 3, dropped(spec.replicas, spec.probes.path))] Spec4, status: Status4);
 
         pub(super) const RELEASES: Releases = [run::<One, Pod1>, run::<Two, Pod2>, run::<Three, Pod3>, run::<Four, Pod4>];
     };
@@ -125,7 +126,7 @@ mod stowed {
 }
 
 enum Step {
-    /// Lists the fields that the release would drop, before it first runs.
+    /// Checks the data before the release first runs.
     Check,
     Write(Value),
     Compact,

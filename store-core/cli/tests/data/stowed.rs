@@ -79,7 +79,7 @@ fn an_export_shows_the_value_and_imports_with_the_same_digest_whoever_has_stowed
     let error = site.import::<Pods>(export.replace("axe", "xea"));
     assert_has(&error.unwrap_err(), "to keep your edit, remove `base64`");
     let error = site.import::<Pods>(export.replace(r#""saw""#, r#""saw","size":1"#));
-    assert_has(&error.unwrap_err(), "does not store the field `spec.size`");
+    assert_has(&error.unwrap_err(), "the field `spec.size` is unknown");
 }
 
 /// The bytes are then the same, but in another order.
@@ -132,7 +132,7 @@ fn check_lists_the_values_that_this_release_cannot_read() {
 }
 
 #[test]
-fn check_names_a_stowed_field_that_would_be_dropped_but_an_export_keeps_it() {
+fn check_names_an_unknown_stowed_field_and_an_export_keeps_it() {
     // Each length has another header.
     let users = [0, 1, 200, 70_000].map(|len| json!({"image": "saw", "user": "x".repeat(len)}));
     let site = save(&users);

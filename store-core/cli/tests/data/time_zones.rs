@@ -25,6 +25,7 @@ struct ZonedLease {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+#[object(format = 2)]
 struct Lease {
     #[key]
     id: u64,

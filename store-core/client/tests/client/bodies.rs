@@ -19,6 +19,7 @@ enum Ask {
     Flag(bool),
     Note(String),
     Any(serde_json::Value),
+    Pay { amount: u8 },
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
@@ -36,7 +37,7 @@ impl TypedCommand for Ask {
         match self {
             Self::Invert(number) => Ok(Some(number.recip())),
             Self::RefuseWithInverse(number) => Err(Limit(Some(number.recip())).into()),
-            Self::Flag(_) | Self::Note(_) | Self::Any(_) => Ok(None),
+            Self::Flag(_) | Self::Note(_) | Self::Any(_) | Self::Pay { .. } => Ok(None),
         }
     }
 }
@@ -113,6 +114,30 @@ async fn a_command_with_more_values_than_can_fit_is_not_decoded() {
 async fn a_command_may_begin_with_a_byte_order_mark() {
     let answer = post(serve().await, "/requests", "\u{feff}{\"Flag\":true}").await;
     assert_has(&answer, "200 OK");
+}
+
+/// The command paid.
+#[tokio::test]
+async fn a_command_with_an_unknown_field_is_refused_unless_that_field_is_empty() {
+    let port = serve().await;
+    for (value, status) in [
+        ("true", 422),
+        ("[0]", 422),
+        ("null", 200),
+        ("false", 200),
+        ("0", 200),
+        ("\"\"", 200),
+        ("{}", 200),
+    ] {
+        let body = format!(r#"{{"Pay":{{"amount":10,"dry_run":{value}}}}}"#);
+        let answer = post(port, "/requests", &body).await;
+        assert_has(&answer, &format!("HTTP/1.1 {status}"));
+        assert_eq!(
+            answer.contains("`Pay.dry_run` is unknown"),
+            status == 422,
+            "{answer}"
+        );
+    }
 }
 
 /// The answer had the whole text.

@@ -139,7 +139,7 @@ async fn a_retry_gets_the_first_reply_whichever_release_sends_or_answers_it() {
 }
 
 #[tokio::test]
-async fn another_command_with_the_same_id_is_refused_by_every_release() {
+async fn another_command_with_the_same_id_or_with_an_unknown_field_is_refused() {
     let changes: [fn(&mut Second); 6] = [
         |command| command.queue = 1,
         |command| command.attempts = Some(3),
@@ -166,7 +166,16 @@ async fn another_command_with_the_same_id_is_refused_by_every_release() {
         );
 
         let (store, _) = following(Vec::new());
-        send::<First, _>(&store, &other).await.unwrap();
+        let is_known =
+            other.attempts.is_none() && !other.is_urgent && other.steps[1].queue.is_none();
+        let sent = send::<First, _>(&store, &other).await;
+        if !is_known {
+            // An earlier leader ran the command without its new field.
+            assert_matches!(sent, Err(CommandError::Unavailable(_)));
+            assert_eq!(value(&store), 0);
+            continue;
+        }
+        sent.unwrap();
         assert_eq!(
             send_between(&store, releases).await,
             Err(CommandError::IdReused)

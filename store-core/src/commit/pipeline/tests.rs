@@ -70,8 +70,9 @@ fn submit(pipeline: &mut Pipeline, job: u8) -> (Proposal<Content>, Arc<Ticket>) 
     let payload = Content {
         changes,
         added: None,
-        originals: Vec::new(),
-        are_checked: true,
+        residues: std::collections::BTreeMap::new(),
+        builds: None,
+        retired: Box::default(),
     };
     let epoch = position.epoch;
     let proposal = Proposal { id, epoch, payload };

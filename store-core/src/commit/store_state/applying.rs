@@ -24,14 +24,14 @@ const NOTIFY_EVERY: usize = 64;
 pub(super) type Group<'a> = dyn Iterator<Item = Proposal<Incoming>> + 'a;
 
 /// The payload of a committed proposal. For one of its own, the replica reads only the ID.
-pub(crate) enum Incoming {
+pub(super) enum Incoming {
     Payload(Arc<dyn Payload>),
     Decoded(Content),
 }
 
 impl Incoming {
     /// Wraps the payload of a proposal.
-    pub(crate) fn of<T>(proposal: Proposal<T>, wrap: fn(T) -> Self) -> Proposal<Self> {
+    pub(super) fn of<T>(proposal: Proposal<T>, wrap: fn(T) -> Self) -> Proposal<Self> {
         Proposal {
             id: proposal.id,
             epoch: proposal.epoch,
@@ -51,7 +51,7 @@ pub(super) enum Source {
 
 impl StoreState {
     /// Does the work of [`Replica::apply_group`](proposer::Replica::apply_group).
-    pub(crate) fn apply_incoming(&self, group: &mut Group<'_>) -> Applied {
+    pub(super) fn apply_incoming(&self, group: &mut Group<'_>) -> Applied {
         self.apply_all(group, Source::Log, &mut self.after_step())
     }
 
@@ -159,13 +159,20 @@ impl StoreState {
         Proposal { id, epoch, payload }: Proposal<Incoming>,
         recovering: bool,
     ) -> Result<(), String> {
-        let payload = match payload {
+        let mut payload = match payload {
             Incoming::Decoded(content) => content,
             Incoming::Payload(payload) => Content::of(self.schema, &*payload)
                 .map_err(|error| format!("it cannot be decoded: {error}"))?,
         };
-        if !payload.are_checked {
-            self.unchecked.arrive(id.version);
+        let builds = run.tables.builds.as_deref();
+        if !recovering {
+            let admitted = self.program.admit_entry(builds, &mut payload);
+            admitted.map_err(|refusal| refusal.to_string())?;
+        } else if self
+            .program
+            .misreads(payload.builds.as_deref().or(builds), &payload)
+        {
+            self.program.note_misread(id.version);
         }
         run.add(Proposal { id, epoch, payload }, recovering)
     }

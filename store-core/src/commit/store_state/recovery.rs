@@ -2,16 +2,13 @@
 
 use std::sync::Arc;
 
-use proposer::{Applied, FirstState, LogPosition, Proposal, RestoreError, Term};
+use proposer::{Applied, FirstState, LogPosition, Proposal, RestoreError, StartError, Term};
 
 use super::StoreState;
 use super::applying::{Incoming, Source};
 use crate::commit::encoded;
 use crate::saved;
 use crate::saved::loaded::Keep;
-use crate::saved::unchecked::Unchecked;
-use crate::schema::codec::Record;
-use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::Uniqueness;
 use crate::schema::read_back::only_reorders;
 use crate::view::snapshot::Root;
@@ -33,19 +30,26 @@ impl StoreState {
         self.committed.load_shared()
     }
 
-    /// Records that the log has started.
-    pub(crate) fn end_opening(&self) -> Result<(), String> {
-        self.end_phase(&self.is_opening)
+    /// Records that the log has started. It may still have to catch up.
+    pub(crate) fn end_opening(&self) -> Result<(), StartError> {
+        self.end_phases(&[&self.is_opening])
+            .map_err(StartError::Refused)
     }
 
-    /// Ends a phase of the recovery, during which nothing is in flight. After the last one, a duplicate is an error.
-    pub(super) fn end_phase(&self, phase: &AtomicBool) -> Result<(), String> {
+    /// Ends phases of the recovery, during which nothing is in flight. After the last one, a duplicate or a misfit is an error.
+    pub(super) fn end_phases(&self, phases: &[&AtomicBool]) -> Result<(), String> {
         let mut after = self.after_step();
         let serial = lock(&self.committing);
-        if !phase.swap(false, Ordering::Release) || self.is_recovering() {
+        let was_recovering = self.is_recovering();
+        for phase in phases {
+            phase.store(false, Ordering::Release);
+        }
+        if !was_recovering || self.is_recovering() {
             return Ok(());
         }
         let mut tables = self.committed.load_shared().tables.clone();
+        let admitted = self.program.admit(&mut tables);
+        admitted.map_err(|refusal| refusal.to_string())?;
         tables.enforce_unique()?;
         // Even if no index has changed, so that a run that is under way begins again.
         self.step(&serial, &mut after, |pipeline, effects| {
@@ -86,11 +90,10 @@ impl StoreState {
         encoded.partition_point(|proposal| proposal.id.version <= reached)
     }
 
-    /// Does the work of [`Replica::restore`](proposer::Replica::restore). `inspect` gets each decoded object with its record.
-    pub(crate) fn restore_inspected(
+    /// Does the work of [`Replica::restore`](proposer::Replica::restore).
+    pub(super) fn install(
         &self,
         from: &mut dyn std::io::Read,
-        inspect: &(dyn Fn(&DynObject, &Record<'_>) + Sync),
     ) -> Result<LogPosition, RestoreError> {
         let uniqueness = if self.is_recovering() {
             Uniqueness::Relaxed
@@ -99,13 +102,12 @@ impl StoreState {
         };
         let before = self.committed.load_shared();
         let has_objects = before.tables.objects() > 0;
-        let keep: Keep<'_> = &|object, record| {
-            inspect(&object, record);
-            Ok(Some(if has_objects {
+        let keep: Keep<'_> = &|object| {
+            Some(if has_objects {
                 before.tables.deduplicate(object)
             } else {
                 object
-            }))
+            })
         };
         let Root {
             position,
@@ -119,6 +121,7 @@ impl StoreState {
         adopted.map_err(RestoreError::Object)?;
         // The recovery may have ended during the load.
         if !self.is_recovering() {
+            self.program.admit(&mut tables)?;
             tables.enforce_unique().map_err(RestoreError::Object)?;
         }
         let (saved, current) = (position.version, committed.position.version);
@@ -135,7 +138,6 @@ impl StoreState {
                 committed: current,
             });
         }
-        self.unchecked.arrive(saved);
         let (growth, bytes) = self.size.measure_difference(&difference).unzip();
         let root = Arc::new(Root { position, tables });
         self.step(&serial, &mut after, |pipeline, effects| {
@@ -150,17 +152,8 @@ impl StoreState {
         &self,
         from: &mut dyn std::io::Read,
     ) -> Result<FirstState, RestoreError> {
-        let inspector = self.first_backup.as_ref();
-        if let Some(inspector) = inspector {
-            inspector.begin();
-        }
-        let keep: Keep<'_> = &|object, record| {
-            if let Some(inspector) = inspector {
-                inspector.inspect(&object, record);
-            }
-            Ok(Some(object))
-        };
-        let backup = saved::load(self.schema, from, keep, Uniqueness::Enforced)?;
+        let mut backup = saved::load(self.schema, from, &Some, Uniqueness::Enforced)?;
+        self.program.admit_backup(&mut backup.tables, None)?;
         let origin = backup.position;
         let version = self.options.first_version(origin);
         let version = version.ok_or_else(|| saved::too_large(origin.version))?;
@@ -172,7 +165,7 @@ impl StoreState {
         };
         let state = Root { position, ..backup };
         let first = FirstState::new(origin, move |out| {
-            saved::save(&state, &Unchecked::default(), out, &mut |_| {}).map(drop)
+            saved::save(&state, out, &mut |_| {}).map(drop)
         });
         Ok(first.after_term(Term::new(version.get())))
     }

@@ -27,6 +27,14 @@ impl Replica for StoreState {
         self.schema.check_formats(formats)
     }
 
+    fn build(&self) -> u64 {
+        self.program.build().0
+    }
+
+    fn has_unwritten_formats_for(&self, formats: &[u8]) -> bool {
+        !self.whole_state().tables.new_to(formats).is_empty()
+    }
+
     fn apply(&self, proposal: Proposal) -> Applied {
         self.apply_group(&mut iter::once(proposal))
     }
@@ -44,7 +52,7 @@ impl Replica for StoreState {
     }
 
     fn end_catch_up(&self) -> Result<(), String> {
-        self.end_phase(&self.is_catching_up)
+        self.end_phases(&[&self.is_opening, &self.is_catching_up])
     }
 
     fn settle(&self, outcome: Outcome) {
@@ -68,7 +76,7 @@ impl Replica for StoreState {
     }
 
     fn save(&self, out: &mut dyn std::io::Write) -> std::io::Result<LogPosition> {
-        saved::save(&self.whole_state(), &self.unchecked, out, &mut |_| {})
+        saved::save(&self.whole_state(), out, &mut |_| {})
     }
 
     fn state_bytes(&self) -> Option<u64> {
@@ -79,7 +87,7 @@ impl Replica for StoreState {
     }
 
     fn restore(&self, from: &mut dyn std::io::Read) -> Result<LogPosition, RestoreError> {
-        self.restore_inspected(from, &|_, _| {})
+        self.install(from)
     }
 
     fn new_epoch_after(&self, last: LogPosition) -> Option<Change> {

@@ -12,8 +12,8 @@ use serde::ser::{
 };
 
 use crate::object::codec::messagepack::hash_order::List;
-use crate::object::codec::purpose;
 use crate::object::fnv;
+use crate::object::purpose;
 
 type Hashed<T = u128> = Result<T, Error>;
 

@@ -2,10 +2,12 @@
 
 pub(crate) mod extension;
 mod flattened;
-pub(in crate::object) mod hash_order;
+pub(super) mod hash_order;
 pub mod readable;
 mod style;
 mod survival;
+pub(super) mod tree_builder;
+mod unknown;
 
 use std::io;
 
@@ -16,14 +18,16 @@ use serde::de::DeserializeOwned;
 use self::style::{Form, Style};
 pub use self::survival::{check_decoded, encode_message};
 pub(in crate::object) use self::survival::{encode_canonical, encode_sorted};
+pub use self::unknown::unknown_field;
 pub use crate::object::codec::content_hash::content_hash;
 use crate::object::codec::findings::Findings;
+pub use crate::object::codec::messagepack::tree_builder::tree;
 pub use crate::object::codec::plain::{NotPlain, Plain, Probe};
-use crate::object::codec::purpose::storing;
-pub use crate::object::codec::purpose::{comparing, decoding};
 use crate::object::error::RuleError;
 pub use crate::object::nesting::with_stack_for;
 use crate::object::nesting::{DEPTH_ALLOWED, DEPTH_MAX, Nesting, READABLE};
+use crate::object::purpose::storing;
+pub use crate::object::purpose::{comparing, decoding};
 
 const CHECKED: &str = "the store has checked that the object can be encoded";
 
@@ -135,7 +139,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     decoding(|| decode_as_is(bytes))
 }
 
-/// Like [`decode`], but leaves the [purpose](crate::object::codec::purpose) as it is.
+/// Like [`decode`], but leaves the [purpose](crate::object::purpose) as it is.
 pub(in crate::object) fn decode_as_is<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     let readable = bytes.strip_prefix(&[READABLE]);
     let mut decoder = rmp_serde::Deserializer::from_read_ref(readable.unwrap_or(bytes));

@@ -15,8 +15,8 @@ use serde::de::DeserializeOwned;
 use crate::object::caught::caught;
 use crate::object::codec::fragile::Fragile;
 use crate::object::codec::messagepack::{decode, encode_sorted, with_stack_for};
-use crate::object::codec::purpose::{self, Purpose};
 use crate::object::error::WriteError;
+use crate::object::purpose::{self, Purpose};
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
 
 /// A field that holds a `T` as its encoding, which takes a fraction of the memory of a large struct.
@@ -106,7 +106,9 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
         value.map_err(|cause| StowError::Unreadable { of, cause })
     }
 
-    /// Decodes the value, changes it, and stows it again. Returns the result of `change`. Fields that `T` does not know are lost.
+    /// Decodes the value, changes it, and stows it again. Returns the result of `change`.
+    ///
+    /// If the value has fields of a later release, the store adds them again when you update its object.
     ///
     /// # Errors
     /// Like [`Stowed::get`] and [`Stowed::new`]. The value is then unchanged.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use proposer::Version;
 
-use super::{OF_ITS_KIND, SharedTable, share};
+use super::{OF_ITS_KIND, SharedTable, share_with};
 use crate::engine::read_ahead::{self, Part, Stage};
 use crate::engine::{Share, Table, TableDef, TableView};
 use crate::object::error::{CreateError, UpdateError};
@@ -16,6 +16,7 @@ use crate::object::key::key_range::KeyRange;
 use crate::object::{Object, key_text};
 use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::ObjectType;
+use crate::schema::residues::Residues;
 
 /// A [`Table`] of any kind. Its methods take only objects and tables of that kind. Those without a comment are methods of `Table`.
 pub(crate) trait AnyTable: Any + Send + Sync {
@@ -32,6 +33,9 @@ pub(crate) trait AnyTable: Any + Send + Sync {
     /// Returns the object in a slot.
     fn object(&self, slot: u32) -> DynObject;
 
+    /// Returns the [address](DynObject::address) of that object, without loading it.
+    fn address(&self, slot: u32) -> usize;
+
     /// Returns the encoded primary key of the object in a slot.
     fn key(&self, slot: u32) -> KeyBuf;
 
@@ -40,15 +44,15 @@ pub(crate) trait AnyTable: Any + Send + Sync {
 
     fn view(&self) -> TableView<'_>;
 
-    /// Visits a share of the objects, in the order of their primary keys.
-    fn scan(&self, share: Share, visit: &mut dyn FnMut(DynObject));
+    /// Visits a share of the objects with their slots, in the order of their primary keys.
+    fn scan(&self, share: Share, visit: &mut dyn FnMut(u32, DynObject));
 
     fn read_ahead(&self, object: &DynObject, stage: Stage);
 
     fn holds_unique_key_of(&self, object: &DynObject) -> bool;
 
-    /// Begins a new version of the table.
-    fn fork(&self) -> SharedTable;
+    /// Begins a new version of the table, with these residues.
+    fn fork(&self, residues: Residues) -> SharedTable;
 
     fn insert(&mut self, object: &DynObject) -> Result<(), CreateError>;
 
@@ -131,6 +135,10 @@ impl<O: Object> AnyTable for TableOf<O> {
         DynObject::with(self.of, Arc::clone(self.table.row(slot)))
     }
 
+    fn address(&self, slot: u32) -> usize {
+        Arc::as_ptr(self.table.row(slot)).addr()
+    }
+
     fn key(&self, slot: u32) -> KeyBuf {
         KeyBuf::of(self.table.row(slot).key())
     }
@@ -143,23 +151,23 @@ impl<O: Object> AnyTable for TableOf<O> {
         self.table.view()
     }
 
-    fn scan(&self, share: Share, visit: &mut dyn FnMut(DynObject)) {
+    fn scan(&self, share: Share, visit: &mut dyn FnMut(u32, DynObject)) {
         // Visitors encode or hash whole objects, whose strings lie anywhere in memory after many updates.
         // So each object waits in a short queue while the processor loads its struct, and then its strings.
         const WAIT: usize = 16;
-        let (mut queue, mut at) = ([None::<&Arc<O>>; WAIT], 0);
+        let (mut queue, mut at) = ([None::<(u32, &Arc<O>)>; WAIT], 0);
         let mut push = |object| {
             at = (at + 1) % WAIT;
-            if let Some(halfway) = queue[(at + WAIT / 2) % WAIT] {
+            if let Some((_, halfway)) = queue[(at + WAIT / 2) % WAIT] {
                 read_ahead::of_object::<O>(halfway, Part::Strings);
             }
-            if let Some(oldest) = mem::replace(&mut queue[at], object) {
-                visit(DynObject::with(self.of, Arc::clone(oldest)));
+            if let Some((slot, oldest)) = mem::replace(&mut queue[at], object) {
+                visit(slot, DynObject::with(self.of, Arc::clone(oldest)));
             }
         };
-        self.table.for_each_row_of(share, &mut |_, object| {
+        self.table.for_each_row_of(share, &mut |slot, object| {
             read_ahead::of_object::<O>(object, Part::Struct);
-            push(Some(object));
+            push(Some((slot, object)));
         });
         for _ in 0..WAIT {
             push(None);
@@ -174,8 +182,8 @@ impl<O: Object> AnyTable for TableOf<O> {
         self.table.holds_unique_key_of(object.typed::<O>())
     }
 
-    fn fork(&self) -> SharedTable {
-        share(self.table.clone(), self.of)
+    fn fork(&self, residues: Residues) -> SharedTable {
+        share_with(self.table.clone(), self.of, residues)
     }
 
     fn insert(&mut self, object: &DynObject) -> Result<(), CreateError> {

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use proposer::DatabaseProblem::Incompatible;
 use statehouse::prelude::*;
+use statehouse::store::StoreOptions;
 
 use crate::ledger::{Ledger, write};
-use crate::support::{assert_refused, await_failure, await_lead, hasty, latest, site, until};
+use crate::support::{assert_refused, await_lead, hasty, latest, site, until};
 
 mod next {
     use serde::{Deserialize, Serialize};
@@ -70,12 +71,16 @@ fn a_new_format_leads_only_after_the_last_old_instance() {
     log.compact_now().unwrap();
     let late = site.open();
     assert_eq!(latest(&late), ["abc", "old"]);
+    // One write of the new release stopped that instance for good.
+    await_lead(&late);
+    write(&late, "back");
+    drop(late);
+    await_lead(&new);
     grow(&new);
-    assert!(await_failure(&late).contains("install that release here"));
     assert_refused(
         Ledger::new(site.database().open()),
         Incompatible,
-        "cannot read version 3",
+        "has format 2",
     );
     log.compact_now().unwrap();
     assert_refused(
@@ -112,4 +117,31 @@ fn a_new_format_does_not_take_over_while_the_old_release_reconnects() {
         let new = Upgraded::new(site.database().options(hasty()).open()).unwrap();
         move || new.leading_term().map(|_| new.clone())
     }));
+}
+
+/// A restart of the only old instance let the canary lead, and its first write kept the old release out for good.
+#[test]
+fn a_canary_that_leads_lets_the_previous_release_return() {
+    let site = site!();
+    let old = site.create();
+    write(&old, "abc");
+    let options = StoreOptions {
+        is_canary: true,
+        ..StoreOptions::default()
+    };
+    let canary = Upgraded::with_options(site.database().open(), options).unwrap();
+    drop(old);
+    await_lead(&canary);
+    let refused = canary.update(|tx| tx.modify::<next::Line>(&0, |line| line.len += 1));
+    assert!(
+        refused
+            .unwrap_err()
+            .to_string()
+            .contains("a canary never makes the first write")
+    );
+
+    let old = site.open();
+    await_lead(&old);
+    write(&old, "back");
+    assert_eq!(canary.view_latest().wait().unwrap().len::<next::Line>(), 2);
 }

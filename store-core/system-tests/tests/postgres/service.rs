@@ -226,7 +226,7 @@ fn the_commands_for_operators_speak_of_instances() {
     );
     assert!(
         rows.iter()
-            .any(|row| matches!(row[..], ["leader", "in", "contact", _, "one"])),
+            .any(|row| matches!(row[..], ["leader", "in", "contact", _, _, "one"])),
         "{status}"
     );
     assert!(

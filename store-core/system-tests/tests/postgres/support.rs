@@ -169,11 +169,6 @@ pub(crate) fn await_lead<S: statehouse::store::Schema>(
     until("the leadership", || store.leading_term())
 }
 
-#[track_caller]
-pub(crate) fn await_failure<S: statehouse::store::Schema>(store: &statehouse::Store<S>) -> String {
-    until("a failure", || store.failure()).to_string()
-}
-
 pub(crate) fn problems(store: &Ledger) -> Vec<String> {
     store.cluster().unwrap().as_instances().unwrap().problems()
 }

@@ -27,8 +27,6 @@ struct Operator<'a> {
     world: &'a World,
     random: Random,
     release: u8,
-    /// Whether the field of release 2 may have a value.
-    has_owners: bool,
 }
 
 impl Operator<'_> {
@@ -42,8 +40,7 @@ impl Operator<'_> {
         for _ in 0..3 {
             let id = self.random.number() % FIRST_BUSY;
             let alias = if self.release == 1 { id % 2 } else { id };
-            self.world
-                .commit(id, alias, self.has_owners.then(|| self.random.number()));
+            self.world.commit(id, alias, Some(self.random.number()));
         }
     }
 
@@ -62,7 +59,7 @@ impl Operator<'_> {
             (2 | 3, release) => world.replace(id, release),
             (4..8, 1) => self.add_index_and_field(id),
             (4 | 5, 2) => self.take_one_back(id),
-            (6, 2) => self.take_all_back(),
+            (6, 2) => self.restart_all(1),
             (7, 2) => self.raise_format(id),
             // A member misses writes, and perhaps a compaction.
             (_, release) => {
@@ -77,7 +74,6 @@ impl Operator<'_> {
         }
         world.order_all(Order::CatchUp);
         world.check();
-        self.has_owners |= self.release > 1 && !self.random.one_in(3);
         self.write();
     }
 
@@ -101,27 +97,10 @@ impl Operator<'_> {
     }
 
     fn take_one_back(&mut self, id: u64) {
-        if self.has_owners {
-            self.world.order(None, Order::Demote(id));
-        }
         self.world.start(id, 1);
         self.write();
         self.maybe_compact(id);
-        if self.has_owners {
-            self.world.replace(id, 2);
-        } else {
-            self.world.start(id, 2);
-        }
-    }
-
-    fn take_all_back(&mut self) {
-        self.world.order_all(Order::CatchUp);
-        self.restart_all(1);
-        if std::mem::take(&mut self.has_owners) {
-            self.world.order_all(Order::CatchUp);
-            self.world.order_all(Order::Compact);
-            self.world.forget();
-        }
+        self.world.start(id, 2);
     }
 
     /// Tries release 3 on one member. Then goes back, or upgrades the other two, which may stop at the new format.
@@ -173,7 +152,6 @@ fn simulate(seed: u64) {
             world,
             random: Random::new(seed),
             release: 1,
-            has_owners: false,
         };
         operator.write();
         (0..8).for_each(|_| operator.step());
@@ -205,21 +183,18 @@ fn members_agree_if_the_operator_follows_the_guide() {
     );
 }
 
-/// A member went back, compacted and was upgraded again. It had lost a field, and nothing said so.
 #[test]
-fn a_member_that_has_lost_a_field_is_reported_until_it_is_replaced() {
-    let (world, same, differs) = (World::new(2), Some(""), Some("flag"));
-    world.commit(0, 0, Some(7));
-    world.order(None, Order::Demote(3));
-    world.start(3, 1);
-    world.order(Some(3), Order::CatchUp);
-    world.order(Some(3), Order::Compact);
+fn a_member_that_differs_is_reported_until_it_is_replaced() {
+    let (world, same, differs) = (World::new(1), Some(""), Some("flag"));
+    world.commit(0, 0, None);
+    world.start(1, 2);
+    world.start(2, 2);
     let without_third = [same, same, None].map(|it| it.map(str::to_owned));
     until("a comparison of one release", || {
         (world.reports()[0] == without_third).then_some(())
     });
 
-    world.start(3, 2);
+    world.start(3, member::ODD_TWO);
     await_report(&world, &[same, same, differs]);
     for (path, expected) in [
         (

@@ -4,7 +4,7 @@ mod releases;
 mod rig;
 
 use releases::{
-    Moving, Retired, Unchecked, added, converted, cosmetic, first, removed, renamed, stowed,
+    Moving, Retired, Unchecked, added, converted, cosmetic, first, idle, removed, renamed, stowed,
     unique, wider, without_alias,
 };
 use rig::{ALL, Cluster, Release, address};
@@ -36,7 +36,13 @@ fn row<Previous: Release, New: Release>(new_reads: &str, previous_reads: Result<
     cluster.assert_agreement(version);
 
     cluster.start::<New>(&[3, 2]);
+    if previous_reads.is_err() {
+        // While it runs, the previous release leads, because the first write of the new one would stop it.
+        cluster.wait_for(cluster.commit_with::<Previous>("dig"), &ALL);
+        cluster.network.isolate(&address(1));
+    }
     version = cluster.commit_with::<New>("nap");
+    cluster.network.reconnect(&address(1));
     let read = cluster
         .outcome(1, version)
         .map(|()| cluster.members[&1].job("nap").unwrap());
@@ -152,11 +158,11 @@ fn a_member_with_a_new_unique_index_stops_at_a_duplicate_until_it_is_gone() {
     }
 
     // This release has no index either, and takes the worker from the job that it writes.
-    cluster.start::<added::Tables>(&[2, 1]);
-    cluster.commit_with::<added::Tables>("saw");
+    cluster.start::<idle::Tables>(&[2, 1]);
+    cluster.commit_with::<idle::Tables>("saw");
     cluster.start::<unique::Tables>(&[3]);
     until("a read", || cluster.members[&3].reads().then_some(()));
-    cluster.wait_for(cluster.commit_with::<added::Tables>("nap"), &ALL);
+    cluster.wait_for(cluster.commit_with::<idle::Tables>("nap"), &ALL);
 }
 
 /// A new member stopped at a duplicate that was repaired before the index was added.
@@ -170,7 +176,7 @@ fn a_new_member_passes_a_repaired_duplicate_in_the_log_or_in_a_checkpoint() {
         if is_saved {
             cluster.members.values().for_each(|member| member.compact());
         }
-        cluster.start::<added::Tables>(&ALL);
+        cluster.start::<idle::Tables>(&ALL);
         let leader = cluster.commit("saw", &ALL);
         cluster.start::<unique::Tables>(&[4]);
         cluster.members[&leader].admit(4);
@@ -185,7 +191,7 @@ fn a_new_member_passes_a_repaired_duplicate_in_the_log_or_in_a_checkpoint() {
 /// A member that had compacted its log could not go back, although nothing was written in the new format.
 #[test]
 #[ignore = "waits for timeouts: cargo xtask ci ignored"]
-fn until_the_first_write_a_compacted_cluster_can_go_back_or_drop_its_old_code() {
+fn until_the_first_write_a_compacted_cluster_can_go_back() {
     let mut cluster = Cluster::of::<First>();
     let version = cluster.commit_with::<First>("dig");
     cluster.wait_for(version, &ALL);
@@ -194,12 +200,6 @@ fn until_the_first_write_a_compacted_cluster_can_go_back_or_drop_its_old_code() 
     cluster.assert_agreement(version);
     cluster.members.values().for_each(|member| member.compact());
 
-    cluster.start::<without_alias::Tables>(&ALL);
-    cluster.assert_agreement(version);
-    assert_eq!(
-        cluster.members[&1].job("dig").unwrap(),
-        "owner: Some('ant'), size: 7, state: Active"
-    );
     cluster.start::<First>(&ALL);
     cluster.assert_agreement(version);
     assert_eq!(cluster.members[&1].state(), before);
@@ -275,7 +275,11 @@ fn members_are_upgraded_one_after_the_other() {
     cluster.start::<New>(&[1]);
     cluster.commit("all are new", &ALL);
 
-    // The log has jobs with the old names. After it was compacted, nobody needs to read them any more.
+    // The log has jobs with the old names. After a rewrite and a compaction, nobody needs to read them any more.
+    until("a rewrite", || {
+        cluster.members.values().find(|it| it.rewrite()).map(drop)
+    });
+    cluster.commit("all are rewritten", &ALL);
     cluster.members.values().for_each(|member| member.compact());
     cluster.start::<without_alias::Tables>(&ALL);
     cluster.commit("old code is deleted", &ALL);

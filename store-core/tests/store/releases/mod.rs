@@ -49,15 +49,20 @@ macro_rules! release {
     };
 }
 
+pub(crate) use {program, release};
+
 release! { first { worker: String, size: u8 } }
 
 // Fields.
 release! { added { worker: String, size: u8, note: Option<String>, #[serde(default = "five")] priority: u8 } }
-release! { required { worker: String, size: u8, priority: u8 } }
+release! { required { worker: String, size: u8, note: Option<String>, priority: u8 } }
 release! { removed { size: u8 } }
+release! { #[object(format = 2)] removed_with_format { size: u8 } }
+release! { #[object(format = 2, dropped(worker))] dropped { size: u8 } }
 release! { reordered { size: u8, worker: String } }
-release! { renamed { #[serde(alias = "worker")] machine: String, size: u8 } }
-release! { renamed_for_good { machine: String, size: u8 } }
+release! { only_alias { #[serde(alias = "worker")] machine: String, size: u8 } }
+release! { #[object(format = 2)] renamed { #[serde(alias = "worker")] machine: String, size: u8 } }
+release! { #[object(format = 2)] renamed_for_good { machine: String, size: u8 } }
 release! { large { worker: String, size: u64 } }
 release! { optional { worker: Option<String>, size: u8 } }
 
@@ -68,7 +73,8 @@ fn five() -> u8 {
 // Enums and structs in fields.
 release! { state { state: State } }
 release! { more_states { state: MoreStates } }
-release! { renamed_state { state: RenamedState } }
+release! { only_state_alias { state: RenamedState } }
+release! { #[object(format = 2)] renamed_state { state: RenamedState } }
 release! { spec { spec: Spec } }
 release! { longer_spec { spec: LongerSpec } }
 

@@ -42,6 +42,12 @@ pub(crate) fn compact<S: Schema>(dir: &Path) {
     log.compact_now().unwrap();
 }
 
+/// Does what the subcommands `rewrite` and `compact` do.
+pub(crate) fn rewrite<S: Schema, O: Kind<S>>(dir: &Path) {
+    open::<S>(dir).unwrap().rewrite::<O>().unwrap();
+    compact::<S>(dir);
+}
+
 pub(crate) fn write<S: Schema, O: Kind<S> + Clone>(dir: &Path, object: &O) {
     let store = open::<S>(dir).unwrap();
     store.update(|tx| tx.upsert(object.clone())).unwrap();
@@ -79,8 +85,12 @@ fn expect<S: Schema, O: Kind<S> + Clone>(dir: &Path, expected: Expected, what: &
         (Ok(fields), Ok(expected)) => assert_eq!(fields, expected, "{what}"),
         (Err(error), Err(expected)) => {
             assert!(error.contains(expected), "{what}: {error}");
-            assert!(error.contains("table `job`"), "{what}: {error}");
-            assert!(error.contains("nothing is damaged"), "{what}: {error}");
+            let says = |texts: [&str; 2]| texts.iter().all(|it| error.contains(it));
+            assert!(
+                says(["table `job`", "nothing is damaged"])
+                    || says(["job `dig`", "has changed nothing"]),
+                "{what}: {error}"
+            );
             assert!(files(dir) == before, "{what}: it has changed a file");
         }
         (read, expected) => panic!("{what}: {read:?} instead of {expected:?}"),

@@ -80,7 +80,7 @@ impl Dialer {
     /// If this member must not use the connection, because it has forgotten what it stored.
     pub(super) fn meet(&self, greeting: &Greeting<'_>) -> io::Result<()> {
         self.peers.hear(greeting.sender, |peer| {
-            peer.has_same_formats = *greeting.formats == *self.formats;
+            peer.formats = Some(greeting.formats.into());
         });
         self.peers.read_report(greeting.sender, greeting.report)
     }

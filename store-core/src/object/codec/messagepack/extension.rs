@@ -3,17 +3,9 @@
 use rmp_serde::MSGPACK_EXT_STRUCT_NAME;
 use serde::ser::{Error as _, Serialize, SerializeTuple as _, Serializer};
 
-/// The type of the extension.
-pub(in crate::object) const TYPE: i8 = 83;
+use crate::object::fit::bytes::STOWED;
 
 const MISPLACED: &str = "a `Stowed` cannot be flattened, or be the only content of an internally tagged variant; make it a named field";
-
-/// Returns the size of the header if the first value is that extension. The header ends with the type.
-pub(crate) fn header_len(bytes: &[u8]) -> Option<usize> {
-    let mut rest = bytes;
-    let header = rmp::decode::read_ext_meta(&mut rest).ok()?;
-    (header.typeid == TYPE).then_some(bytes.len() - rest.len())
-}
 
 /// Serializes bytes as that extension.
 pub(in crate::object) struct Extension<'a>(pub(in crate::object) &'a [u8]);
@@ -32,7 +24,7 @@ impl Serialize for Parts<'_> {
         // Only serde's own adapters for those two places refuse a tuple.
         let begun = out.serialize_tuple(2);
         let mut parts = begun.map_err(|_| S::Error::custom(MISPLACED))?;
-        parts.serialize_element(&TYPE)?;
+        parts.serialize_element(&STOWED)?;
         parts.serialize_element(&Bytes(self.0))?;
         parts.end()
     }

@@ -3,13 +3,14 @@
 //! serde presents such a struct as a map of unknown length, and hides the collections in it. So a [`Style`](super::style::Style) cannot sort
 //! it. The style begins it with a marking entry instead, which is removed here.
 
-use super::extension::{Extension, TYPE};
+use super::extension::Extension;
+use crate::object::fit::bytes::STOWED;
 use crate::object::nesting::{READABLE, head};
 
 /// The key of the marking entry. A stowed value is never empty.
 pub(super) const MARK: Extension<'static> = Extension(&[]);
 /// That key and nil.
-const MARKING_ENTRY: [u8; 4] = [0xc7, 0, TYPE.cast_unsigned(), 0xc0];
+const MARKING_ENTRY: [u8; 4] = [0xc7, 0, STOWED.cast_unsigned(), 0xc0];
 
 const WHOLE: &str = "the encoder has written a whole value";
 

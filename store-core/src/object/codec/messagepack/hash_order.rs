@@ -33,7 +33,7 @@ impl List {
     }
 
     /// Whether it is a `HashMap` or a `HashSet` of any crate, or a reference to one.
-    pub(super) fn is_collection(self) -> bool {
+    pub(in crate::object) fn is_collection(self) -> bool {
         let own_name = |name| split(name).and_then(|(path, _)| path.rsplit("::").next());
         let collections = [type_name::<HashMap<u8, u8>>(), type_name::<HashSet<()>>()];
         let name = own_name(self.iterator);

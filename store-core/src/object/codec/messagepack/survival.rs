@@ -10,9 +10,9 @@ use serde::de::DeserializeOwned;
 use super::style::{Form, Style};
 use super::{count_checked, decode, deep_bytes, flattened, write_named};
 use crate::object::codec::fragile::Fragile;
-use crate::object::codec::purpose::{self, Purpose};
 use crate::object::error::RuleError;
 use crate::object::nesting::{READABLE, with_stack_for};
+use crate::object::purpose::{self, Purpose};
 use crate::object::{distance, with_buffer};
 
 const REMEDY: &str = "one of its values, such as an address, does not survive the compact encoding; add `#[object(readable)]` before \

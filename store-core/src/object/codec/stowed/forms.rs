@@ -10,11 +10,13 @@ use super::input::{self, Input};
 use super::{Content, Stowed, read};
 use crate::object::caught::caught;
 use crate::object::codec::messagepack::extension::Extension;
+use crate::object::codec::messagepack::tree_builder::{OPEN, tree};
 use crate::object::codec::messagepack::{
     self, decode_as_is, encode_canonical, readable, with_stack_for,
 };
-use crate::object::codec::purpose::{self, Context, Purpose};
+use crate::object::fit::tree::Tree;
 use crate::object::nesting::READABLE;
+use crate::object::purpose::{self, Context, Purpose};
 
 const ADVICE: &str = "the field is stowed; if it was plain before, raise the table's format, and convert the old objects";
 
@@ -46,6 +48,7 @@ impl<T: Serialize + DeserializeOwned + Send> Serialize for Stowed<T> {
                 Err(error) => purpose::report(Err(error)),
             },
             Purpose::Searching => purpose::report_found(),
+            Purpose::Viewing => OPEN.set(Some(tree_of::<T>)),
         }
         Extension(bytes).serialize(out)
     }
@@ -70,6 +73,10 @@ impl<T: Serialize + DeserializeOwned + Send> Stowed<T> {
 /// Decodes a value, and returns it with the context in which to serialize it.
 fn open<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<(Context, T), DecodeError> {
     Ok((Context::within(bytes)?, read(bytes)?))
+}
+
+fn tree_of<T: Serialize + DeserializeOwned + Send>(bytes: &[u8]) -> Result<Tree, DecodeError> {
+    caught(|| tree(&read::<T>(bytes)?, bytes.starts_with(&[READABLE])))
 }
 
 /// Returns bytes that depend only on the decoded value. Bytes that cannot be decoded are equal only to themselves.

@@ -9,7 +9,7 @@ use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use crate::object::codec::messagepack::extension::TYPE;
+use crate::object::fit::bytes::STOWED;
 use crate::object::nesting::READABLE;
 
 const EXPECTED: &str = "a stowed value";
@@ -47,7 +47,7 @@ impl<'de> Visitor<'de> for StoredForm {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<Input, A::Error> {
-        let is_ours = parts.next_element()? == Some(TYPE);
+        let is_ours = parts.next_element()? == Some(STOWED);
         match parts.next_element()? {
             Some(Bytes(bytes)) if is_ours => Ok(Input::Stowed(bytes)),
             _ => Err(de::Error::invalid_type(de::Unexpected::Seq, &self)),

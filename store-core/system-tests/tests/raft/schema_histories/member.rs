@@ -46,6 +46,41 @@ struct Flag3 {
     meta: Meta,
 }
 
+/// A build that calls itself release 2, but has another default. No start can detect that.
+pub(super) const ODD_TWO: u8 = 4;
+
+#[derive(Debug, Serialize, Deserialize, Object)]
+#[object(table = "flag")]
+struct OddFlag {
+    #[key]
+    id: u64,
+    alias: u64,
+    #[serde(default = "odd_owner")]
+    owner: u64,
+    meta: Meta,
+}
+
+const fn odd_owner() -> u64 {
+    7
+}
+
+impl From<Flag2> for OddFlag {
+    fn from(
+        Flag2 {
+            id, alias, meta, ..
+        }: Flag2,
+    ) -> Self {
+        let owner = odd_owner();
+        Self {
+            id,
+            alias,
+            owner,
+            meta,
+        }
+    }
+}
+
+schema! { struct OddTwo { OddFlag } }
 schema! { struct One { Flag } }
 schema! { struct Two { Flag2 } }
 schema! { struct Three { Flag3 } }
@@ -76,7 +111,6 @@ impl From<Flag2> for Flag3 {
 pub(super) enum Order {
     Add(u64),
     Replace(u64, u64),
-    Demote(u64),
     CatchUp,
     Compact,
 }
@@ -112,7 +146,6 @@ impl<S: Schema, O: Kind<S, Key = u64>> Member for Running<S, O> {
         match order {
             Order::Add(new) => self.0.add_member(id(new), new.to_string()),
             Order::Replace(old, new) => self.0.replace_member(id(old), id(new), new.to_string()),
-            Order::Demote(other) => self.0.demote(id(other)),
             Order::CatchUp => self.0.catch_up(),
             Order::Compact => self.0.compact_now(),
         }
@@ -149,8 +182,14 @@ impl<S: Schema, O: Kind<S, Key = u64>> Member for Running<S, O> {
 
 /// Starts a member. The first one bootstraps the cluster.
 pub(super) fn start(release: u8, id: u64, place: Place<'_>) -> Arc<dyn Member> {
-    let start = [run::<One, Flag>, run::<Two, Flag2>, run::<Three, Flag3>];
-    start[usize::from(release) - 1](release, id, place)
+    let start = [
+        run::<One, Flag>,
+        run::<Two, Flag2>,
+        run::<Three, Flag3>,
+        run::<OddTwo, OddFlag>,
+    ];
+    let name = if release == ODD_TWO { 2 } else { release };
+    start[usize::from(release) - 1](name, id, place)
 }
 
 type Place<'a> = (&'a InProcess, &'a Storage, &'a Runtime);

@@ -76,9 +76,6 @@ impl World {
             let member = on
                 .map(|id| Arc::clone(&members[&id].1))
                 .or_else(|| self.leader())?;
-            if matches!(order, Order::Demote(id) if id == member.cluster().stats().id) {
-                member.hand_over();
-            }
             member.order(order).wait().ok()
         });
     }
@@ -134,11 +131,6 @@ impl World {
             reports.iter().flatten().flatten().all(String::is_empty),
             "{reports:?}"
         );
-    }
-
-    /// Forgets the objects so far, because the operator has given up a field.
-    pub(super) fn forget(&self) {
-        self.seen.lock().unwrap().clear();
     }
 }
 

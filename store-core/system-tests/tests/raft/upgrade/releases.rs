@@ -121,7 +121,7 @@ release! {
     #[object(format = 2)]
     without_alias: Job { owner: Option<String> = None, size: u8 = 9, state: MoreStates = MoreStates::Active }
 }
-release! { #[object(format = 2)] removed: Job { state: State = State::Waiting } }
+release! { #[object(format = 2, dropped(worker, size))] removed: Job { state: State = State::Waiting } }
 release! {
     #[object(format = 2)]
     wider: Job { worker: Option<String> = None, size: Option<u64> = Some(256), state: MoreStates = MoreStates::Failed }
@@ -159,6 +159,7 @@ impl From<first::Job> for stowed::Job {
     }
 }
 
+release! { idle: Job { worker: Option<String> = None, size: u8 = 8, state: State = State::Waiting } }
 release! { unique: Job { #[unique] worker: Option<String> = Some("bee".into()), size: u8 = 8, state: State = State::Running } }
 
 /// A table with another primary key.

@@ -36,6 +36,8 @@ pub(super) trait Member {
     /// Returns whether a linearizable read succeeds.
     fn reads(&self) -> bool;
     fn compact(&self);
+    /// Returns whether all old jobs are rewritten.
+    fn rewrite(&self) -> bool;
     /// Returns whether another member leads now.
     fn hand_over(&self) -> bool;
 }
@@ -88,6 +90,10 @@ impl<S: Release> Member for (Arc<Raft>, Store<S>) {
 
     fn compact(&self) {
         self.0.compact_now().wait().unwrap();
+    }
+
+    fn rewrite(&self) -> bool {
+        self.1.rewrite::<S::Job>().is_ok()
     }
 
     fn hand_over(&self) -> bool {

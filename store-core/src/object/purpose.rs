@@ -35,6 +35,8 @@ pub(crate) enum Purpose {
     Renewing,
     /// Like `Storing`, and each value says that it exists.
     Searching,
+    /// Like `Storing`, and each value says how to open it.
+    Viewing,
 }
 
 #[derive(Clone, Copy)]

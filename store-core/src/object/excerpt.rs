@@ -4,7 +4,7 @@
 const HEAD_BYTES: usize = 200;
 const TAIL_BYTES: usize = 400;
 
-/// Returns the text without control characters, and without its middle if it is long. For `store-cli` and `store-inspect`.
+/// Returns the text without control characters, and without its middle if it is long.
 #[must_use]
 pub fn excerpt(text: &str) -> String {
     let printable = |part: &str| part.replace(char::is_control, "\u{fffd}");

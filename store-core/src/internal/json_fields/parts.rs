@@ -1,7 +1,6 @@
 //! Lists and replaces the parts of a valid JSON text. It only follows the punctuation.
 
-use super::{Part, Step};
-use crate::Result;
+use super::{Mistake, Part, Step};
 
 /// As many levels as `serde_json` reads. It skips an unknown field of any depth.
 const DEPTH_MAX: usize = 128;
@@ -17,7 +16,7 @@ struct Open {
 }
 
 /// Returns the first `max` parts. If the text is cut off within a part, that part has an empty value.
-pub(super) fn parts(text: &[u8], max: usize) -> Result<Vec<Part<'_>>> {
+pub(super) fn of(text: &[u8], max: usize) -> Result<Vec<Part<'_>>, Mistake> {
     let (mut parts, mut open) = (Vec::<Part<'_>>::new(), Vec::<Open>::new());
     let (mut string, mut bytes) = (&text[..0], text.iter().enumerate());
     while let Some((at, byte)) = bytes.next() {
@@ -56,7 +55,7 @@ pub(super) fn parts(text: &[u8], max: usize) -> Result<Vec<Part<'_>>> {
                     current: None,
                 });
                 if open.len() > DEPTH_MAX {
-                    return Err("recursion limit exceeded".into());
+                    return Err(Mistake::TooDeep);
                 }
             }
             (b',' | b'}' | b']', Some(within)) => {
@@ -72,7 +71,8 @@ pub(super) fn parts(text: &[u8], max: usize) -> Result<Vec<Part<'_>>> {
     Ok(parts)
 }
 
-/// Returns the text with another value in each of the chosen parts.
+/// Returns the text with another value in each of the chosen parts, which must ascend and not overlap. A known field either refuses it,
+/// or changes.
 pub(super) fn with_other_values(text: &[u8], parts: &[Part<'_>], chosen: &[usize]) -> Vec<u8> {
     const OTHER: &[u8] = br#""\u0000?""#;
     let mut changed = Vec::with_capacity(text.len() + chosen.len() * OTHER.len());

@@ -1,0 +1,112 @@
+//! A value as its `Serialize` shows it. Unlike bytes, this tells structs from maps, and shows skipped fields and tags.
+
+use std::cell::LazyCell;
+use std::collections::HashMap;
+
+use proposer::DecodeError;
+
+use super::bytes::{Head, STOWED, hash_bytes, write_extension};
+use crate::object::nesting::READABLE;
+
+/// Decodes the record of a stowed value, and returns its tree.
+pub(crate) type Open = fn(&[u8]) -> Result<Tree, DecodeError>;
+
+/// What a node stands for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::object) enum Kind {
+    #[default]
+    Scalar,
+    /// Once it is opened, its only part is its content.
+    Stowed,
+    List,
+    Tuple,
+    Map,
+    /// A struct with a flattened field. serde shows neither its name nor its skipped fields.
+    Flat,
+    Struct(&'static str),
+    /// The map around the content of this variant.
+    Variant(&'static str),
+}
+
+/// A value with its parts. Only the derive names this type.
+#[derive(Clone, Debug, Default)]
+pub struct Tree {
+    pub(in crate::object) kind: Kind,
+    /// The encoding of a scalar, or the record of a stowed value.
+    pub(in crate::object) bytes: Vec<u8>,
+    /// Each with its encoded key, which is empty for an item.
+    pub(in crate::object) parts: Vec<(Vec<u8>, Self)>,
+    /// The names of a struct's fields, including the skipped ones.
+    pub(in crate::object) fields: Vec<&'static str>,
+    /// The encoded tags that say which variant a struct is.
+    pub(in crate::object) tags: Vec<u8>,
+    /// The encoded keys and values of the stored entries that the type does not know.
+    pub(in crate::object) unknown: Vec<(Vec<u8>, Vec<u8>)>,
+    pub(in crate::object) open: Option<Open>,
+    /// Whether this is the root of a record in the readable encoding.
+    pub(in crate::object) is_readable: bool,
+}
+
+impl Tree {
+    /// Returns the record of the value, with its unknown entries.
+    pub(crate) fn to_record(&self) -> Vec<u8> {
+        let mut out = Vec::from_iter(self.is_readable.then_some(READABLE));
+        self.write(&mut out);
+        out
+    }
+
+    pub(in crate::object) fn write(&self, out: &mut Vec<u8>) {
+        match self.kind {
+            Kind::Scalar => return out.extend_from_slice(&self.bytes),
+            Kind::Stowed => return write_extension(STOWED.cast_unsigned(), &self.bytes, out),
+            Kind::List | Kind::Tuple => Head::List(self.parts.len()).write(out),
+            _ => Head::Map(self.parts.len() + self.unknown.len()).write(out),
+        }
+        for (key, part) in &self.parts {
+            out.extend_from_slice(key);
+            part.write(out);
+        }
+        for (key, value) in &self.unknown {
+            out.extend_from_slice(key);
+            out.extend_from_slice(value);
+        }
+    }
+
+    /// Returns the position of the part with each of these keys.
+    pub(super) fn positions<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<Option<usize>> {
+        // The order rarely changes, so most nodes need no index.
+        let index = LazyCell::new(|| {
+            let own = self.parts.iter().map(|(key, _)| key.as_slice());
+            own.zip(0..).collect::<HashMap<_, usize>>()
+        });
+        let find = |(at, key): (usize, &[u8])| match self.parts.get(at) {
+            Some((own, _)) if own == key => Some(at),
+            _ => index.get(key).copied(),
+        };
+        keys.enumerate().map(find).collect()
+    }
+
+    /// Returns a hash of what the tree shows of its type.
+    pub(super) fn type_hash(&self) -> u64 {
+        let (kind, name) = match self.kind {
+            Kind::Scalar => (0, ""),
+            Kind::Stowed => (1, ""),
+            Kind::List => (2, ""),
+            Kind::Tuple => (3, ""),
+            Kind::Map => (4, ""),
+            Kind::Flat => (5, ""),
+            Kind::Struct(name) => (6, name),
+            Kind::Variant(name) => (7, name),
+        };
+        let names = [name].into_iter().chain(self.fields.iter().copied());
+        names.fold(kind, |hash, name| hash_bytes(hash, name.as_bytes()))
+    }
+
+    /// Visits this node and all nodes within it.
+    pub(super) fn visit<'a>(&'a self, visit: &mut dyn FnMut(&'a Self)) {
+        visit(self);
+        for (_, part) in &self.parts {
+            part.visit(visit);
+        }
+    }
+}

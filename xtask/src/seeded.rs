@@ -1,8 +1,18 @@
 //! The integration tests that read a seed. The gate repeats only these and the unit tests, and `tidy` keeps the lists complete.
 
 /// Test programs that the gate repeats whole.
-pub(crate) const PROGRAMS: [&str; 10] = [
-    "data", "feed", "handlers", "import", "log", "loops", "objects", "queue", "service", "store",
+pub(crate) const PROGRAMS: [&str; 11] = [
+    "data",
+    "evolution",
+    "feed",
+    "handlers",
+    "import",
+    "log",
+    "loops",
+    "objects",
+    "queue",
+    "service",
+    "store",
 ];
 
 /// Modules of the programs whose other tests mostly wait for timeouts.

@@ -100,6 +100,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         power_losses(None)?,
         cluster()?,
         schema_histories()?,
+        evolution("")?,
         commands()?,
         postgres()?,
         clients()?,
@@ -209,6 +210,12 @@ pub(super) fn single_tests() -> Result<Check> {
 fn schema_histories() -> Result<Check> {
     let command = tests(DEBUG, "--test raft", "schema_histories::members")?;
     Ok(Check::new("schema histories", Unit::Seed, 1, [command]))
+}
+
+/// Returns the histories of changed tables whose names contain `filter`.
+pub(super) fn evolution(filter: &str) -> Result<Check> {
+    let command = tests(DEBUG, "--test evolution", filter)?;
+    Ok(Check::new("evolution", Unit::Seed, 2, [command]))
 }
 
 pub(super) fn commands() -> Result<Check> {

@@ -4,6 +4,7 @@
 //! if seeds fail with its switch on, and pass with no switch on. Each passed step is recorded, so that `--resume` can skip it.
 
 mod bugs;
+mod evolution;
 mod fence;
 mod flushes;
 
@@ -29,13 +30,16 @@ const SEEDS: [Range<u64>; 8] = [0..1, 1..2, 2..4, 4..8, 8..16, 16..32, 32..64, 6
 const SWITCH: &str = "MUTATION";
 
 /// The bugs to insert, and the simulations that must detect them.
-const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 5] = [
+const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 6] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
         checks::updates(
             "simulation::endings simulation::global_updates simulation::healthy simulation::overlaps simulation::stories",
         )
+    }),
+    (Simulation::Evolution, evolution::BUGS, || {
+        checks::evolution("on_a_journal")
     }),
     (Simulation::Tests, TEST_BUGS, checks::single_tests),
     (Simulation::Postgres, fence::BUGS, checks::postgres_cases),
@@ -56,6 +60,8 @@ enum Simulation {
     Cluster,
     /// Rolling updates in the control loops.
     Updates,
+    /// Rollouts and rollbacks of changed tables.
+    Evolution,
     /// Single tests of streams, watches and new members.
     Tests,
     /// The fence of the log in `PostgreSQL`, and its rules for servers, progress, health, the repair and halts.

@@ -1,0 +1,75 @@
+//! Seeded histories of rollouts and rollbacks, on each log. Members start with any release, write, compact, miss entries, change leaders and
+//! restore backups. The oracle in `history.rs` checks that no value is lost or misread, and that no record changes outside of the log.
+//!
+//! The members run in real time, so a seed fixes only the operator's steps.
+#![cfg(unix)]
+
+mod facts;
+mod families;
+mod history;
+mod logs;
+mod release;
+#[path = "../../../../proposer/postgres/tests/conformance/site.rs"]
+#[expect(dead_code, reason = "the other programs use the rest")]
+mod site;
+
+use proposer::testing::for_each_seed;
+
+use crate::families::families;
+use crate::history::{Counts, run};
+use crate::logs::{Instances, Journals, Members};
+
+/// Coprime to the number of families, so that consecutive seeds reach all kinds of families early.
+const STRIDE: usize = 11;
+
+#[test]
+fn on_a_journal() {
+    let command = "cargo test --workspace --test evolution on_a_journal";
+    for_each_seed(command, 2, |seed| {
+        let mut counts = Counts::default();
+        for family in &families() {
+            run(family, &mut Journals::new(), seed, 80, &mut counts);
+        }
+        // Refusing every write would pass the oracle, too.
+        assert!(
+            counts.carried > 20 && counts.carried > 2 * counts.refused,
+            "{counts:?}"
+        );
+    });
+}
+
+fn family_of(seed: u64) -> families::Family {
+    let mut all = families();
+    let at = usize::try_from(seed % all.len() as u64).unwrap();
+    all.swap_remove(at * STRIDE % all.len())
+}
+
+#[test]
+fn on_three_members() {
+    let command = "cargo test --workspace --test evolution on_three_members";
+    for_each_seed(command, 3, |seed| {
+        run(
+            &family_of(seed),
+            &mut Members::new(),
+            seed,
+            40,
+            &mut Counts::default(),
+        );
+    });
+}
+
+#[test]
+fn on_postgres() {
+    let site = site::site!();
+    let command = "cargo test --workspace --test evolution on_postgres";
+    for_each_seed(command, 2, |seed| {
+        let instances = &mut Instances::new(site.another());
+        run(
+            &family_of(seed),
+            instances,
+            seed,
+            30,
+            &mut Counts::default(),
+        );
+    });
+}

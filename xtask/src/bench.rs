@@ -1,5 +1,5 @@
 //! `cargo xtask bench [NAME]...` runs the criterion benchmarks, or the named crates and programs; `cargo xtask bench cluster`,
-//! `commands`, `durable`, `references`, `transactions`, `watch` and `workloads` run comparisons.
+//! `commands`, `durable`, `references`, `releases`, `transactions`, `watch` and `workloads` run comparisons.
 //!
 //! Runs only targets of kind `bench`. Plain `cargo bench` would also start the unit tests of every library, whose harness
 //! does not understand criterion's arguments.
@@ -67,6 +67,8 @@ pub(crate) enum ComparisonCommand {
     },
     /// Check that references decide like the foreign keys of `SQLite`.
     References,
+    /// Measure the start, the memory and the writes of a release that has added a field, beside its predecessor.
+    Releases,
     /// Compare transactions with those of `mvcc-core`, `surrealmx`, `SQLite`, maps under a lock and go-memdb, and print tables.
     Transactions(Clock),
     /// Compare watches with tokio's `broadcast` and go-events, and print a table.
@@ -103,6 +105,7 @@ impl ComparisonCommand {
                 .args(mode)
                 .run(),
             Self::References => run_store_bench("", "references")?.run(),
+            Self::Releases => run_store_bench("", "releases")?.run(),
             Self::Transactions(clock) => compare("transactions", clock),
             Self::Watch(clock) => compare("watch", clock),
             Self::Workloads { names } => run_store_bench("--features workloads", "workloads")?

@@ -1,12 +1,13 @@
 //! `store-bench` compares the transactions and references of `store-core`, and the queue of its watches, with similar libraries.
 //!
-//! Start it with `cargo xtask bench transactions`, `durable`, `references`, `watch` or `workloads`. It starts a [worker](worker) for each
-//! system, asks the workers, and prints tables in Markdown. This file only parses and calls.
+//! Start it with `cargo xtask bench transactions`, `durable`, `references`, `releases`, `watch` or `workloads`. It starts a
+//! [worker](worker) for each system, asks the workers, and prints tables in Markdown. This file only parses and calls.
 
 mod clock;
 #[cfg(feature = "durable")]
 mod durable;
 mod foreign_keys;
+mod releases;
 mod table;
 mod transactions;
 mod watch;
@@ -33,6 +34,8 @@ fn main() -> Result<()> {
         #[cfg(feature = "durable")]
         ["durable-worker", system, dir] => durable::serve(system, dir.as_ref()),
         ["references"] => foreign_keys::compare(),
+        ["releases"] => releases::compare(),
+        ["releases", release, dir] => releases::serve(release, dir.as_ref()),
         ["transactions"] => transactions::compare(clock),
         ["transactions", system] => transactions::serve(system, clock),
         ["watch"] => watch::compare(clock),
@@ -45,6 +48,8 @@ fn main() -> Result<()> {
         }
         #[cfg(feature = "workloads")]
         ["life-worker", role] => workloads::serve_life(role),
-        _ => bail!("usage: store-bench references|transactions|watch [SYSTEM] [--processor-time]"),
+        _ => bail!(
+            "usage: store-bench references|releases|transactions|watch [SYSTEM] [--processor-time]"
+        ),
     }
 }

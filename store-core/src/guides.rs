@@ -4,7 +4,8 @@
 //! |---|---|
 //! | use this layer alone, without an async runtime | [Your own control plane in 100 lines](own_control_plane) |
 //! | follow changes | [Watching without missing a change](watching) |
-//! | release a new version of your program | [Changing a table](changing_a_table) |
+//! | release a new version of your program | [Changing a table](changing_a_table), [Moving and retiring tables](moving_objects) |
+//! | recover from an object that cannot be decoded | [Unreadable objects](unreadable_objects) |
 //! | store large, nested objects | [Large objects](large_objects) |
 //! | stay within a memory limit | [Memory](memory) |
 //! | replicate your tables over several machines | `proposer_raft::three_members` |
@@ -60,10 +61,11 @@ macro_rules! guide {
         /// [tutorial]: crate#in-the-repository
         /// [agents]: crate#in-the-repository
         /// [Upgrades]: crate#in-the-repository
-        /// [some exceptions]: crate#in-the-repository
         /// [Benchmarks]: crate#in-the-repository
         /// [Large objects]: crate::guides::large_objects#stowing-an-existing-field
-        /// [changing a table]: crate::guides::changing_a_table#a-rolling-upgrade
+        /// [changing a table]: crate::guides::changing_a_table
+        /// [Moving and retiring tables]: crate::guides::moving_objects
+        /// [Unreadable objects]: crate::guides::unreadable_objects
         /// [exact]: derive@crate::Object#exact-tables
         /// [quota]: crate::guides::memory
         /// [Limits]: crate#in-the-repository
@@ -91,5 +93,9 @@ guide!(from_sql, "../guides/from_sql.md");
 guide!(from_statedb, "../guides/from_statedb.md");
 #[cfg(not(doctest))]
 guide!(large_objects, "../guides/large_objects.md");
+#[cfg(not(doctest))]
+guide!(moving_objects, "../guides/moving_objects.md");
+#[cfg(not(doctest))]
+guide!(unreadable_objects, "../guides/unreadable_objects.md");
 #[cfg(not(doctest))]
 guide!(watching, "../guides/watching.md");

@@ -81,7 +81,7 @@ pub mod prelude;
 /// [metric]: crate#in-the-repository
 /// [problems]: crate#in-the-repository
 /// [counters]: crate::store::guides::from_sql#numbers-that-must-never-repeat
-/// [Unreadable objects]: crate::store::guides::changing_a_table#unreadable-objects
+/// [Unreadable objects]: crate::store::guides::unreadable_objects
 /// [Changing a table]: crate::store::guides::changing_a_table
 ///
 #[doc = include_str!("../guides/operating.md")]

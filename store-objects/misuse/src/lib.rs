@@ -19,6 +19,10 @@ mod guides {
     mod large_objects {}
     #[doc = include_str!("../../../store-core/guides/from_statedb.md")]
     mod from_statedb {}
+    #[doc = include_str!("../../../store-core/guides/moving_objects.md")]
+    mod moving_objects {}
+    #[doc = include_str!("../../../store-core/guides/unreadable_objects.md")]
+    mod unreadable_objects {}
     #[doc = include_str!("../../../store-core/guides/watching.md")]
     mod watching {}
 }

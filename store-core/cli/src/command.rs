@@ -23,7 +23,8 @@ pub enum DataCommand {
     /// Verify a backup or a stopped store, and describe its content
     ///
     /// Verifies each checksum and decodes each object. Fails if this program would refuse to start on the data. Lists the damaged files, the
-    /// unknown fields, the objects of retired tables, and up to 100 duplicates and dangling references. Changes nothing.
+    /// unknown fields, the objects of retired tables, and up to 100 duplicates and dangling references. Changes nothing. A backup
+    /// does not show the former values that a log still has.
     #[non_exhaustive]
     Check {
         /// A backup, or the directory of a stopped journal or member. `-` reads a backup from standard input

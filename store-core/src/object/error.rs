@@ -63,8 +63,8 @@ struct Unwritable {
 /// A stored object has a format that this program knows, but cannot be decoded.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the data does not fit its type (see store-core's guide \"Unreadable objects\"): {at}an object of table \
-     `{table}` cannot be read: {cause}"
+    "the data does not fit its type (give a new field `#[serde(default)]`; run the subcommands `rewrite` and `compact` before you delete \
+     code for old records; see store-core's guide \"Unreadable objects\"): {at}an object of table `{table}` cannot be read: {cause}"
 )]
 pub(crate) struct Unreadable {
     table: &'static str,

@@ -192,7 +192,7 @@ impl KindDef {
         if format > self.format {
             return Err(format!(
                 "an object of table `{}` has format {format}, this program reads formats up to {}: a later version of the program \
-                 wrote it",
+                 wrote it. If you have removed or lowered the table's `format`, put it back",
                 self.table, self.format
             )
             .into());

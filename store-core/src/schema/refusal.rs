@@ -116,12 +116,13 @@ impl fmt::Display for Refusal {
         if let more @ 1.. = self.fields.len().saturating_sub(EXPLAINED_MAX) {
             write!(f, "\n- and {more} more")?;
         }
-        f.write_str("\nAn executable that has run before still starts.")?;
+        f.write_str("\nThe previous release still reads this data.")?;
         if let Some(fields) = self.setting() {
             write!(
                 f,
-                " If this build reverts the change that added these fields, start it with the environment variable \
-                 {KEEP_VARIABLE}='{fields}'. It then keeps their values for a later release."
+                " Only if this build reverts the change that added these fields, give it the environment variable \
+                 {KEEP_VARIABLE}='{fields}', at each start and for `check`. It then keeps their values for a later release. Do not \
+                 use it for a renamed field."
             )?;
         }
         f.write_str("\nSee store-core's guide \"Changing a table\"")
@@ -140,38 +141,38 @@ impl Finding {
         let (name, earlier) = (path::name(path), format - 1);
         let objects = match self.objects {
             1 => self.object.clone(),
-            all => format!("{} and {} more", self.object, all - 1),
+            all => format!("{} ({all} objects in all)", self.object),
         };
         let convert = format!(
-            "keep the old struct as `Old`, implement `From<Old>`, and give the table `#[object(format = {format}, older({earlier} = Old))]`"
+            "keep the old struct as `Old`, implement `From<Old>`, and change the table to `#[object(format = {format}, older({earlier} = Old))]`"
         );
         match fault {
             Fault::Unknown | Fault::Homeless => {
+                write!(f, "the field `{path}` of {objects} is not read. ")?;
                 let raise = if self.is_raised {
+                    f.write_str(
+                        "If you have deleted its alias or its `dropped`, put that back until you have run the subcommands `rewrite` and \
+                         `compact`. An older backup still needs it. ",
+                    )?;
                     String::new()
                 } else {
-                    format!(", and the table `#[object(format = {format})]`")
+                    format!(", and change the table to `#[object(format = {format})]`")
                 };
                 write!(
                     f,
-                    "the field `{path}` of {objects} is not read. If you have renamed it, give the new field \
-                     `#[serde(alias = \"{name}\")]`{raise}. If you have removed it, and its values may go, give the table \
-                     `#[object(format = {format}, dropped({}))]`.",
+                    "If you have renamed it, give the new field `#[serde(alias = \"{name}\")]`{raise}. If you have removed it, and its \
+                     values may go, change the table to `#[object(format = {format}, dropped({}))]`.",
                     declarable(path)
-                )?;
-                if self.is_raised {
-                    f.write_str(" If an earlier release had such a declaration, keep that until its subcommand `rewrite` has run.")?;
-                }
-                Ok(())
+                )
             }
             Fault::Aliased => write!(
                 f,
-                "the field `{path}` of {objects} gets another name, which earlier releases would not read. Give the table \
+                "the field `{path}` of {objects} gets another name, which earlier releases would not read. Change the table to \
                  `#[object(format = {format})]`."
             ),
             Fault::Changed => write!(
                 f,
-                "the field `{path}` of {objects} is read as another value. If that is right, give the table \
+                "the field `{path}` of {objects} is read as another value. If that is right, change the table to \
                  `#[object(format = {format})]`. Otherwise, {convert}."
             ),
             Fault::Unsteady => write!(

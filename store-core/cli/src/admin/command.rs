@@ -73,7 +73,8 @@ pub enum AdminCommand {
     /// Store the old records of a table anew, as this release writes them
     ///
     /// Run it on the leader, once all members have this release. Each rewritten object gets a new version, and keeps its values and times.
-    /// After a `compact`, the table no longer needs its old structs, aliases and declarations. Repeating the command is safe.
+    /// After a `compact`, the table no longer needs its old structs, aliases, defaults and `dropped`, but its `format` stays. Older
+    /// backups still need that code. Repeating the command is safe.
     #[non_exhaustive]
     Rewrite {
         /// The name of the table

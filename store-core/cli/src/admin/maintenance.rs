@@ -40,6 +40,7 @@ pub(super) fn rewrite<S: Schema>(store: &Store<S>, table: &str) -> Result<String
     let objects = offline::rewrite(store, ordinal)?;
     let plural = if objects == 1 { "" } else { "s" };
     Ok(format!(
-        "rewrote {objects} object{plural} of table `{table}`; run `compact` before you delete the code for its old records"
+        "rewrote {objects} object{plural} of table `{table}`; run `compact` before you delete the code for its old records, which \
+         older backups still need"
     ))
 }

@@ -86,7 +86,7 @@ fn check_predicts_the_refusal_of_an_unknown_field_and_an_export_keeps_that_field
     for source in ["data", "saved"] {
         let refusal = site.run::<Nodes>(&format!("check {source}")).unwrap_err();
         assert_has(&refusal, "the field `zone` of node `");
-        assert_has(&refusal, "` and 2 more is not read");
+        assert_has(&refusal, "` (3 objects in all) is not read");
         let export = site.run::<Nodes>(&format!("export {source}")).unwrap();
         site.import::<Nodes>(export).unwrap();
         let view = site.restored::<Other>("new.backup").view();

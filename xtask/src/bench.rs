@@ -1,5 +1,5 @@
 //! `cargo xtask bench [NAME]...` runs the criterion benchmarks, or the named crates and programs; `cargo xtask bench cluster`,
-//! `commands`, `durable`, `references`, `releases`, `transactions`, `watch` and `workloads` run comparisons.
+//! `commands`, `durable`, `features`, `references`, `releases`, `transactions`, `watch` and `workloads` run comparisons.
 //!
 //! Runs only targets of kind `bench`. Plain `cargo bench` would also start the unit tests of every library, whose harness
 //! does not understand criterion's arguments.
@@ -65,6 +65,13 @@ pub(crate) enum ComparisonCommand {
         /// `peers [SYSTEM...]`, which is the default; `growth [SMALL LARGE]` for a journal; or `raft [SMALL LARGE]` for three members.
         mode: Vec<String>,
     },
+    /// Time each feature through its public interface, beside `SQLite` or a floor, on each log.
+    #[command(disable_help_flag = true)]
+    Features {
+        /// Cases and options; `--help` lists them.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        options: Vec<String>,
+    },
     /// Check that references decide like the foreign keys of `SQLite`.
     References,
     /// Measure the start, the memory and the writes of a release that has added a field, beside its predecessor.
@@ -75,7 +82,7 @@ pub(crate) enum ComparisonCommand {
     Watch(Clock),
     /// Compare queries, and durable writes of large objects and of many rows, with `SQLite` and `PostgreSQL`.
     Workloads {
-        /// `queries`, `pods`, `orders` or `life`; for the log in `PostgreSQL`, `log`, `log-pods` or `log-vacuum`. Default: all but the
+        /// `queries`, `pods`, `orders` or `life`; for the log in `PostgreSQL`, `log`, `log-commands`, `log-pods` or `log-vacuum`. Default: all but the
         /// last.
         names: Vec<String>,
     },
@@ -104,6 +111,11 @@ impl ComparisonCommand {
             Self::Durable { mode } => run_store_bench("--features durable", "durable")?
                 .args(mode)
                 .run(),
+            Self::Features { options } => {
+                release_store_bench("--features features --bin features")?
+                    .program_args(options)
+                    .run()
+            }
             Self::References => run_store_bench("", "references")?.run(),
             Self::Releases => run_store_bench("", "releases")?.run(),
             Self::Transactions(clock) => compare("transactions", clock),
@@ -124,10 +136,13 @@ fn compare(comparison: &str, clock: &Clock) -> Result<()> {
 
 /// Returns the command that runs a comparison. `options` are for cargo.
 fn run_store_bench(options: &str, comparison: &str) -> Result<CommandLine> {
+    Ok(release_store_bench(options)?.program_args([comparison]))
+}
+
+fn release_store_bench(options: &str) -> Result<CommandLine> {
     // Its release profile differs from that of the workspace, so the two would replace each other's files.
     let target = Metadata::read()?.target_directory.join("store-bench");
-    let cargo = store_bench(&format!("run --quiet --release {options}"), &target)?;
-    Ok(cargo.program_args([comparison]))
+    store_bench(&format!("run --quiet --release {options}"), &target)
 }
 
 /// Measures the server as `cargo build --release` builds it, and then draws the plots.

@@ -132,7 +132,8 @@ fn measure<S: Schema, O: Kind<S, Key = str> + Clone>(dir: &Path, edit: fn(&mut O
             "update" => {
                 let store = store.as_ref().context("the store has not started")?;
                 // Without waiting for each flush, which would hide the store's own work.
-                let submit = |_| store.submit(|tx| tx.modify::<O>(&id(random.below(OBJECTS)), edit));
+                let submit =
+                    |_| store.submit(|tx| tx.modify::<O>(&id(random.below(OBJECTS)), edit));
                 let last = (0..updates).map(submit).last();
                 last.context("there are no updates")?.wait()?;
                 Ok(start.elapsed().as_secs_f64() * 1e6 / float(updates))

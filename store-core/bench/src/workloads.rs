@@ -54,6 +54,7 @@ pub(crate) fn compare(names: &[&str]) -> Result<()> {
         "orders",
         "life",
         "log",
+        "log-commands",
         "log-pods",
         "log-vacuum",
     ];
@@ -70,6 +71,7 @@ pub(crate) fn compare(names: &[&str]) -> Result<()> {
             "queries" => queries::compare()?,
             "life" => life::measure()?,
             "log" => log::with_server(log::measure)?,
+            "log-commands" => log::with_server(log::measure_commands)?,
             "log-pods" => log::with_server(log::pods::measure)?,
             "log-vacuum" => log::with_server(log::vacuum::measure)?,
             "pods" => compare_writes(

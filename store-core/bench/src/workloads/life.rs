@@ -21,7 +21,7 @@ pub(super) const JOURNAL: &str = "journal";
 pub(super) const INSTANCE: &str = "instance";
 const MEMBERS: [&str; 3] = ["1", "2", "3"];
 /// What the guide "Memory" allows for 1 GiB and a factor of 1.15.
-const QUOTA_MIB: usize = 190;
+const QUOTA_MIB: usize = 165;
 const STALLED_WATCHERS: usize = 100;
 
 pub(super) fn measure() -> Result<()> {

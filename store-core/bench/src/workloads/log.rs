@@ -60,6 +60,16 @@ pub(super) fn with_server(measure: fn(&PostgresServer) -> Result<()>) -> Result<
 type Networks = [(&'static str, u16); 2];
 
 pub(super) fn measure(server: &PostgresServer) -> Result<()> {
+    with_jobs(server, updates::measure)?;
+    idle::measure(server.port())
+}
+
+pub(super) fn measure_commands(server: &PostgresServer) -> Result<()> {
+    with_jobs(server, |networks| commands::measure(server, networks))
+}
+
+/// Creates all jobs, in the log and in a plain table, and then measures.
+fn with_jobs(server: &PostgresServer, measure: impl FnOnce(Networks) -> Result<()>) -> Result<()> {
     create(server.port())?;
     server.sql(&format!(
         "create table job (id int8 primary key, worker text, note text, runs int8) with (fillfactor = 90);
@@ -72,9 +82,7 @@ pub(super) fn measure(server: &PostgresServer) -> Result<()> {
         ("loopback", server.port()),
         ("a round trip of 2 ms", delayed.port()),
     ];
-    updates::measure(networks)?;
-    commands::measure(server, networks)?;
-    idle::measure(server.port())
+    measure(networks)
 }
 
 fn url(port: u16) -> String {

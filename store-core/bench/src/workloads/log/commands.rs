@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use proposer_testing::PostgresServer;
+use statehouse::client::Client;
+use statehouse::inspect::command_route;
 use store_service::{Commands, RequestId};
+use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
 use super::{Networks, Run, any_job, await_each_other, connect, open};
@@ -21,6 +24,7 @@ pub(super) fn measure(server: &PostgresServer, networks: Networks) -> Result<()>
         "the transaction",
         "at the leader",
         "through a follower",
+        "a client with both URLs",
         "its ratio",
     ];
     print_columns("commands with an ID, a second", &columns);
@@ -28,10 +32,10 @@ pub(super) fn measure(server: &PostgresServer, networks: Networks) -> Result<()>
         let rounds = (0..ROUNDS).map(|_| round(port));
         let rounds = rounds.collect::<Result<Vec<_>>>()?;
         for (at, clients) in CLIENTS.into_iter().enumerate() {
-            let [plain, leader, follower] =
-                [0, 1, 2].map(|system| median(rounds.iter().map(|it| it[system][at]).collect()));
+            let [plain, leader, follower, client] =
+                [0, 1, 2, 3].map(|system| median(rounds.iter().map(|it| it[system][at]).collect()));
             let noun = if clients == 1 { "client" } else { "clients" };
-            let figures = [plain, leader, follower, follower / plain];
+            let figures = [plain, leader, follower, client, client / plain];
             print_row(&format!("{network}, {clients} {noun}"), &figures);
         }
     }
@@ -39,7 +43,7 @@ pub(super) fn measure(server: &PostgresServer, networks: Networks) -> Result<()>
 }
 
 /// Returns the rates of each system for each number of clients.
-fn round(port: u16) -> Result<[Vec<f64>; 3]> {
+fn round(port: u16) -> Result<[Vec<f64>; 4]> {
     let rates = |system: Loaded| -> Result<Vec<_>> {
         CLIENTS.iter().map(|it| rate(&system, *it)).collect()
     };
@@ -56,7 +60,30 @@ fn round(port: u16) -> Result<[Vec<f64>; 3]> {
             Ok(())
         }))
     };
-    Ok([plain, through(&leader)?, through(&follower)?])
+    let urls = [serve(&runtime, &leader)?, serve(&runtime, &follower)?];
+    let (at_leader, at_follower) = (through(&leader)?, through(&follower)?);
+    // Each client begins at a random URL.
+    let clients = rates(Box::new(move || {
+        let (runtime, client) = (Arc::clone(&runtime), Client::new(&urls)?);
+        Ok(Box::new(move || {
+            runtime
+                .block_on(client.send(&RequestId::random(), &Run(any_job())))
+                .map_err(|error| anyhow!("{error}"))?;
+            Ok(())
+        }))
+    }))?;
+    Ok([plain, at_leader, at_follower, clients])
+}
+
+/// Serves the commands of an instance over HTTP, and returns its URL.
+fn serve(runtime: &Runtime, commands: &Commands<Run>) -> Result<String> {
+    let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0"))?;
+    let (url, routes) = (
+        format!("http://{}", listener.local_addr()?),
+        command_route(commands.clone()),
+    );
+    runtime.spawn(async { axum::serve(listener, routes).await });
+    Ok(url)
 }
 
 /// It takes four round trips. The first statement records the ID, and locks the row.

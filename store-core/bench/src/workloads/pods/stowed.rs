@@ -3,11 +3,11 @@
 use std::hint::black_box;
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use k8s_openapi::api::core::v1::{Pod, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Read as _, Store, Stowed, TransactionError, UpdateError, schema};
+use store_core::{Meta, Object, Read as _, Store, Stowed, schema};
 
 use super::whole::load;
 use super::{Clients, name, node, pod, random_name, report};
@@ -62,14 +62,8 @@ pub(in crate::workloads) fn clients(dir: &Path) -> Result<Clients> {
     Ok((writers, Some(readers)))
 }
 
-/// Like the peers' clients, it changes the status outside of any lock, and retries if the version has changed.
 pub(in crate::workloads) fn report_status(store: &Store<StowedPods>, name: &str) -> Result<()> {
-    loop {
-        let mut row = StowedPod::clone(store.view().get::<StowedPod>(name).expect(VALID));
-        row.status.modify(report)?;
-        match store.update(|tx| tx.update(row.clone())) {
-            Err(TransactionError::Rejected(UpdateError::OutOfSequence { .. })) => {}
-            written => return Ok(written.map(drop)?),
-        }
-    }
+    let change = |row: &mut StowedPod| Ok(row.status.modify(report)?);
+    let written = store.try_modify::<_, anyhow::Error>(name, change);
+    written.map(drop).map_err(|error| anyhow!("{error}"))
 }

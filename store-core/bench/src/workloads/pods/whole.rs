@@ -53,7 +53,7 @@ macro_rules! whole {
             });
             let writers = sharing(move || {
                 let (name, change) = (random_name(), |row: &mut Row| report(row.pod.status.as_mut().expect(VALID)));
-                Ok(store.update(|tx| tx.modify::<Row>(&name, change)).map(drop)?)
+                Ok(store.modify::<Row>(&name, change).map(drop)?)
             });
             Ok((writers, Some(readers)))
         }

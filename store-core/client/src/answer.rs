@@ -191,7 +191,7 @@ impl Client {
         })
     }
 
-    async fn read_body(&self, mut response: Response) -> Result<Vec<u8>, ClientError> {
+    pub(crate) async fn read_body(&self, mut response: Response) -> Result<Vec<u8>, ClientError> {
         let (mut body, option, max) = (
             Vec::new(),
             "reply_bytes_max",

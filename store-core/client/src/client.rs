@@ -11,6 +11,7 @@ use reqwest::redirect::Policy;
 use tokio::time::Instant;
 
 use crate::error::{ClientError, place};
+use crate::search::LeaderSearch;
 
 /// It outlasts one lost packet.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -31,8 +32,9 @@ pub(crate) struct Shared {
     pub(crate) http: reqwest::Client,
     pub(crate) servers: Vec<Url>,
     pub(crate) options: ClientOptions,
-    /// The server at which a call begins.
+    /// The server at which a read begins.
     pub(crate) preferred: AtomicUsize,
+    pub(crate) search: LeaderSearch,
     /// A version that the service has reached, and when the client has learned it.
     version: Mutex<Option<(u64, Instant)>>,
 }
@@ -121,6 +123,8 @@ impl Client {
                 "a client needs the URL of a server".to_owned(),
             ));
         }
+        // Many agents with the same list spread over the servers.
+        let first = fastrand::usize(..servers.len());
         let plain = || {
             reqwest::Client::builder()
                 .no_proxy()
@@ -136,8 +140,8 @@ impl Client {
                     .take()
                     .map_or_else(plain, Ok)
                     .map_err(ClientError::connection)?,
-                // Many agents with the same list spread over the servers.
-                preferred: fastrand::usize(..servers.len()).into(),
+                preferred: first.into(),
+                search: LeaderSearch::at(first),
                 servers,
                 options,
                 version: Mutex::default(),
@@ -148,6 +152,21 @@ impl Client {
 }
 
 impl Shared {
+    /// Returns the URL of a path, which may have a query, on a server.
+    pub(crate) fn url(&self, server: usize, path: &str) -> Result<Url, ClientError> {
+        let base = self.servers[server].as_str().trim_end_matches('/');
+        // A URL would drop these parts in silence.
+        let is_plain = path.starts_with('/') && !path.contains(['#', '\t', '\r', '\n']);
+        let url = Url::parse(&format!("{base}{path}"))
+            .ok()
+            .filter(|_| is_plain);
+        url.ok_or_else(|| {
+            ClientError::Invalid(format!(
+                "the path {path:?} must begin with `/`, and its parts must be percent-encoded"
+            ))
+        })
+    }
+
     /// Not the maximum, because the versions of a service that was created anew may be lower.
     pub(crate) fn note_version(&self, version: u64) {
         *self.version.lock().unwrap_or_else(PoisonError::into_inner) =

@@ -150,7 +150,7 @@ impl Client {
         id: Option<&RequestId>,
         json: Vec<u8>,
     ) -> Result<Decision, (Outcome, ClientError)> {
-        let mut retry = Retry::new(self);
+        let mut retry = Retry::of_command(self);
         let mut outcome = Outcome::NotApplied;
         let path = path(id).map_err(|error| (outcome, error))?;
         let first_use = id.map(RequestId::first_use);
@@ -175,7 +175,7 @@ impl Client {
                     request = request.header(MAYBE_RETRY, "true");
                 }
                 retry
-                    .read_json(request.header(CONTENT_TYPE, JSON).body(json.clone()))
+                    .read_reply(request.header(CONTENT_TYPE, JSON).body(json.clone()), &path)
                     .await
             };
             let mut failed = match attempt.await {

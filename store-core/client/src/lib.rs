@@ -16,10 +16,13 @@
 
 // Each module imports only those before it.
 mod error;
+mod search;
 
 mod client;
 
 mod answer;
+
+mod leader;
 
 mod retry;
 

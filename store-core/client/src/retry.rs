@@ -3,12 +3,15 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use reqwest::header::CONNECTION;
 use reqwest::{Method, RequestBuilder, Url};
+use store_service::internal::http_forms::FOLLOWER;
 use tokio::time::{Instant, sleep_until};
 
-use crate::answer::{Failed, Prospect};
+use crate::answer::{Failed, JSON, Prospect};
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::leader::has_role;
 
 /// The pause doubles between these bounds. The upper one is about as long as an election.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -42,21 +45,16 @@ impl<'a> Retry<'a> {
         }
     }
 
-    /// Returns the URL of a path, which may have a query, on the server of this attempt.
+    /// Like [`Retry::new`], but begins at the leader if that is known.
+    pub(crate) fn of_command(client: &'a Client) -> Self {
+        let mut retry = Self::new(client);
+        retry.server = client.0.search.server.load(Relaxed);
+        retry
+    }
+
+    /// Returns the URL of a path on the server of this attempt.
     pub(crate) fn url(&self, path: &str) -> Result<Url, ClientError> {
-        let base = self.client.0.servers[self.server]
-            .as_str()
-            .trim_end_matches('/');
-        // A URL would drop these parts in silence.
-        let is_plain = path.starts_with('/') && !path.contains(['#', '\t', '\r', '\n']);
-        let url = Url::parse(&format!("{base}{path}"))
-            .ok()
-            .filter(|_| is_plain);
-        url.ok_or_else(|| {
-            ClientError::Invalid(format!(
-                "the path {path:?} must begin with `/`, and its parts must be percent-encoded"
-            ))
-        })
+        self.client.0.url(self.server, path)
     }
 
     /// Begins an attempt. Returns its request, with the user's headers.
@@ -76,6 +74,29 @@ impl<'a> Retry<'a> {
     /// Sends the request of an attempt, and returns the body of a successful answer.
     pub(crate) async fn read_json(&mut self, request: RequestBuilder) -> Result<Vec<u8>, Failed> {
         let body = self.client.read_json(request.timeout(self.timeout())).await;
+        self.note_answer();
+        body
+    }
+
+    /// Like [`Retry::read_json`], for a command with this path.
+    pub(crate) async fn read_reply(
+        &mut self,
+        mut request: RequestBuilder,
+        path: &str,
+    ) -> Result<Vec<u8>, Failed> {
+        let (client, server) = (self.client, self.server);
+        if client.0.search.reconnects.swap(false, Relaxed) {
+            request = request.header(CONNECTION, "close");
+        }
+        let request = request.timeout(self.timeout());
+        let read = async {
+            let answer = client.open(request, JSON).await?;
+            if has_role(&answer, FOLLOWER) {
+                client.seek_leader(server, path);
+            }
+            Ok(client.read_body(answer).await?)
+        };
+        let body = read.await;
         self.note_answer();
         body
     }
@@ -126,11 +147,9 @@ impl<'a> Retry<'a> {
         let next = others
             .min_by_key(|it| self.closed_until[*it].max(now))
             .unwrap_or(self.server);
-        _ = self
-            .client
-            .0
-            .preferred
-            .compare_exchange(self.server, next, Relaxed, Relaxed);
+        for first in [&self.client.0.preferred, &self.client.0.search.server] {
+            _ = first.compare_exchange(self.server, next, Relaxed, Relaxed);
+        }
         self.server = next;
         self.note_answer();
     }

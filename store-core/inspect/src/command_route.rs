@@ -3,15 +3,15 @@
 use axum::Router;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, on, post};
 use serde::{Deserialize, Serialize};
 use store_core::{Committed, Kind, Version};
 use store_service::internal::http_forms::{
-    ASK, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE,
+    ASK, FOLLOWER, LEADER, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, ROLE, Reply, SINCE,
 };
-use store_service::internal::latest_version;
+use store_service::internal::{latest_version, leads};
 use store_service::{Commands, Receipt, RequestId, TypedCommand};
 
 use crate::error::{HttpError, UNREADABLE_REPLY, negotiate, wants_json};
@@ -39,7 +39,7 @@ where
             (Err(rejection), _) => HttpError::bad_request(rejection.body_text()),
             (_, Err(error)) => error,
         };
-        negotiate(error.into_response(), wants_json(&headers))
+        respond(&commands, Err(error), &headers)
     };
     let route = on(MethodFilter::POST.or(MethodFilter::PUT), handler);
     Router::new().route(&format!("{PATH}{{request_id}}"), route)
@@ -64,7 +64,7 @@ where
             .map(|since| id.used_since(since.get(), headers.contains_key(MAYBE_RETRY)));
         reply(commands.send(known.as_ref().unwrap_or(id), command).await?)
     };
-    negotiate(result.await.into_response(), wants_json(headers))
+    respond(commands, result.await, headers)
 }
 
 /// Returns the route for [commands without an ID](crate#commands), `POST /requests`. They leave no receipt, and may run more than once.
@@ -76,7 +76,7 @@ where
     let handler = move |headers: HeaderMap, request: Request| async move {
         match command_body::read(request, max).await {
             Ok(command) => serve_command_without_id(&commands, &command, &headers).await,
-            Err(error) => negotiate(error.into_response(), wants_json(&headers)),
+            Err(error) => respond(&commands, Err(error), &headers),
         }
     };
     Router::new().route(PATH_WITHOUT_ID, post(handler))
@@ -92,7 +92,21 @@ where
     Receipt: Kind<C::Schema>,
 {
     let result = async { reply(commands.send_without_id(command).await?) };
-    negotiate(result.await.into_response(), wants_json(headers))
+    respond(commands, result.await, headers)
+}
+
+/// Each answer has the role of this member, so a client can find the leader with a request that has no command.
+fn respond<C: TypedCommand>(
+    commands: &Commands<C>,
+    result: Result<Response, HttpError>,
+    headers: &HeaderMap,
+) -> Response {
+    let mut response = negotiate(result.into_response(), wants_json(headers));
+    if let Some(leads) = leads(commands) {
+        let role = HeaderValue::from_static(if leads { LEADER } else { FOLLOWER });
+        response.headers_mut().insert(ROLE, role);
+    }
+    response
 }
 
 fn since(headers: &HeaderMap) -> Result<Option<Version>, HttpError> {

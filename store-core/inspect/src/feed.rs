@@ -10,7 +10,7 @@ use axum::response::Response;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::Value;
-use store_core::internal::offline::describe_query;
+use store_core::internal::offline::{describe_query, is_one_scan};
 use store_core::{Kind, Object, Query, Schema, Store};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -25,6 +25,8 @@ use crate::query::{PageRequest, Secrecy};
 
 /// Nobody can try all secrets of this size.
 const SECRET_BYTES_MIN: usize = 16;
+/// A worker of tokio writes this much JSON in a fifth of a millisecond.
+const IN_PLACE_BYTES_MAX: usize = 128 << 10;
 
 /// Serves the queries of one table over HTTP, as [streams](Feed::stream) and in [pages](Feed::page).
 ///
@@ -159,6 +161,14 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
     /// Like [`query_page`](crate::query_page).
     pub async fn page(&self, query: Query<O>, uri: &Uri) -> Result<Response, HttpError> {
         let request = PageRequest::new(&self.store, uri).await?;
+        // Changing threads takes longer than a small page. But a filter or a map may take any time.
+        if !self.is_mapped
+            && is_one_scan(&query)
+            && let Some(page) =
+                request.answer_within(IN_PLACE_BYTES_MAX, &query, &*self.show, None)?
+        {
+            return Ok(page);
+        }
         let show = Arc::clone(&self.show);
         let seal = self.seal.clone().filter(|_| self.is_mapped);
         let shows_key = self.shows_key;

@@ -8,7 +8,7 @@ use crate::error::HttpError;
 
 const ROWS_DEFAULT: usize = 50;
 pub(crate) const ROWS_MAX: usize = 1_000;
-/// A page takes no further object once its objects have this size in the store.
+/// A page takes no further object once its objects have this size.
 pub(crate) const PAGE_BYTES: usize = 4 << 20;
 
 /// Returns the number of objects for a page, from the parameter `limit`.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use store_core::{Kind, PageError, Query, Read as _, Schema, Snapshot, Store};
 
 use crate::error::HttpError;
-use crate::limits::{self, fitting, require_state};
+use crate::limits::{self, PAGE_BYTES, require_state};
 use crate::output::{self, Show};
 use crate::page_token::{Seal, is_sealed};
 
@@ -72,6 +72,18 @@ impl<S: Schema> PageRequest<S> {
         show: &Show<O>,
         secrecy: Option<&Secrecy<O>>,
     ) -> Result<Response, HttpError> {
+        let page = self.answer_within(usize::MAX, query, show, secrecy)?;
+        Ok(page.expect("a page is smaller than the memory"))
+    }
+
+    /// Gives up as soon as the JSON exceeds `bytes_max`.
+    pub(crate) fn answer_within<O: Kind<S>>(
+        &self,
+        bytes_max: usize,
+        query: &Query<O>,
+        show: &Show<O>,
+        secrecy: Option<&Secrecy<O>>,
+    ) -> Result<Option<Response>, HttpError> {
         let view = &self.view;
         let after = match (&self.after, secrecy) {
             // A client can forge a plain token, and would learn a hidden key from where the pages of its guesses begin.
@@ -88,13 +100,22 @@ impl<S: Schema> PageRequest<S> {
             page => page,
         };
         let mut page = read(self.rows)?;
-        let rows = fitting(&page.objects);
+        let (mut body, mut shown, mut rows) = (String::from(r#"{"objects":["#), String::new(), 0);
+        for object in &page.objects {
+            if body.len() >= PAGE_BYTES {
+                break;
+            }
+            shown = show(object)?;
+            body.extend([if rows == 0 { "" } else { "," }, &shown]);
+            rows += 1;
+            if body.len() > bytes_max {
+                return Ok(None);
+            }
+        }
         if rows < page.objects.len() {
             page = read(rows)?;
         }
-        let objects = page.objects.iter().map(|object| show(object));
-        let objects = objects.collect::<Result<Vec<_>, _>>()?;
-        let last = page.objects.last().zip(objects.last());
+        let last = page.objects.last().map(|object| (object, &shown));
         let next = page.next.map(|token| match (secrecy, last) {
             (Some(secrecy), Some((object, shown)))
                 if !((secrecy.shows_key)(object, shown)
@@ -104,9 +125,8 @@ impl<S: Schema> PageRequest<S> {
             }
             _ => token,
         });
-        let (objects, next) = (objects.join(","), serde_json::json!(next));
-        let body = format!(r#"{{"objects":[{objects}],"next":{next}}}"#);
-        Ok(output::response("application/json", body.into()))
+        body.extend([r#"],"next":"#, &serde_json::json!(next).to_string(), "}"]);
+        Ok(Some(output::response("application/json", body.into())))
     }
 
     /// Whether the pages follow the primary key, and the map shows it. The first object decides, so that no token affects the answer.

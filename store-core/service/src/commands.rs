@@ -402,6 +402,14 @@ pub async fn latest_version<C: TypedCommand>(
     }
 }
 
+/// Returns whether this member leads; `None` without a cluster. For `store-inspect`.
+#[doc(hidden)]
+#[must_use]
+pub fn leads<C: TypedCommand>(commands: &Commands<C>) -> Option<bool> {
+    let store = &commands.executor.store;
+    store.cluster().map(|_| store.leading_term().is_some())
+}
+
 /// Returns the error for a command that the leader could not take. No retry helps if this release cannot decode it either.
 fn unavailable<C: TypedCommand>(request: &Request, what: String) -> CommandError<C::Error> {
     match decode_value::<C>(&request.command) {

@@ -4,6 +4,7 @@ mod answers;
 mod bodies;
 mod commands;
 mod faults;
+mod leader;
 mod mirrors;
 mod service;
 mod values;

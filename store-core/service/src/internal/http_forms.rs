@@ -12,6 +12,11 @@ pub const SINCE: &str = "statehouse-since";
 pub const MAYBE_RETRY: &str = "statehouse-maybe-retry";
 /// The value of [`SINCE`] with which a client asks for a version. No release runs such a request.
 pub const ASK: &str = "ask";
+/// The header with which a member of a cluster answers a command: [`LEADER`] or [`FOLLOWER`].
+pub const ROLE: &str = "statehouse-role";
+pub const LEADER: &str = "leader";
+/// This server forwards commands.
+pub const FOLLOWER: &str = "follower";
 /// The code of a malformed request.
 pub const BAD_REQUEST: &str = "bad-request";
 /// The code of a command's refusal.

@@ -2,6 +2,7 @@
 
 use store_core::__private::messagepack::{comparing, decoding, with_stack_for};
 use store_core::Object;
+use store_core::internal::json_fields::is_permutation;
 
 use crate::failure::caught;
 
@@ -11,19 +12,19 @@ pub(super) fn is_touch<O: Object>(old: &O, new: &O) -> bool {
     let compare = || {
         let mut copy = decoding(|| O::decode(&bytes)).map_err(|error| error.to_string())?;
         copy.set_meta(old.meta());
-        let (mut before, mut after) = (encoding(old), encoding(&copy));
+        let (before, after) = (encoding(old), encoding(&copy));
         if before == after {
             return Ok(true);
         }
-        // A `HashMap` has another order in each copy. The hash ignores that order, but takes all empty values for equal.
-        before.sort_unstable();
-        after.sort_unstable();
         // This decodes the stowed values, so it comes last.
         let has_same_content = || match old.content_hash() {
             Some(hash) => Some(hash) == copy.content_hash(),
             None => encoding(old) == encoding(&copy),
         };
-        Ok(before == after && comparing(has_same_content))
+        // A `HashMap` has another order in each copy. The hash ignores that order, but takes all empty values for equal.
+        Ok(before.len() == after.len()
+            && is_permutation(&before, &after)
+            && comparing(has_same_content))
     };
     caught(|| with_stack_for(&bytes, compare)).unwrap_or(false)
 }

@@ -40,7 +40,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
         Ok::<_, CreateError>(())
     })?;
-    store.update(|tx| tx.modify::<Route>("/cart", |cart| cart.service = "checkout".into()))?;
+    store.modify::<Route>("/cart", |cart| cart.service = "checkout".into())?;
 
     let view = store.view();
     let routes = view.find(Route::BY_SERVICE.eq("checkout"));

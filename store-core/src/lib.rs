@@ -34,6 +34,7 @@
 //! [`Store::delete_cascade`]: Store::delete_cascade
 //! [`Store::delete_where`]: Store::delete_where
 //! [`Store::follow`]: Store::follow
+//! [`Store::modify`]: Store::modify
 //! [`Store::pack_history`]: Store::pack_history
 //! [`Store::restore`]: Store::restore
 //! [`Store::set_quota`]: Store::set_quota

@@ -1,7 +1,9 @@
 //! How much disk space a log may use for a state of a given size. All durable logs follow the same rules.
 //!
 //! A save that these rules ask for writes at most twice as much as the log has grown or the state has shrunk since the last one. Only
-//! a lower limit in the options, or a lack of free space, makes saves more frequent. `docs/journal.md` adds the limits up.
+//! a lower limit in the options, a lack of free space, or a lull makes saves more frequent. `docs/journal.md` adds the limits up.
+
+use std::time::{Duration, Instant};
 
 use crate::compaction_limit::CompactionLimit;
 
@@ -19,6 +21,12 @@ const LOG_BYTES_MIN: u64 = 16 << 20;
 const BYTES_PER_KEPT_ENTRY: u64 = 8 << 10;
 /// The least room for that part of the log. A file is never smaller than half of it, because of the zeros after its last record.
 const KEPT_BYTES_MIN: u64 = 128 << 10;
+
+/// A lull is a time of this length in which the log grows by less than [`LULL_BYTES`]. That allows for heartbeats.
+const LULL: Duration = Duration::from_secs(2);
+const LULL_BYTES: u64 = 256 << 10;
+/// No early save replaces less log than this, which a start replays in a twentieth of a second.
+const EARLY_BYTES_MIN: u64 = 8 << 20;
 
 /// The limits of a log, which follow the size of its state.
 ///
@@ -38,6 +46,8 @@ pub struct DiskBudget {
     base_bytes: u64,
     /// The free space of the disk.
     free_bytes: u64,
+    /// Since when the log has hardly grown, and its size after the checkpoint at that time.
+    quiet: Option<(Instant, u64)>,
 }
 
 impl DiskBudget {
@@ -54,6 +64,7 @@ impl DiskBudget {
             peak_bytes: u64::MAX,
             base_bytes: 0,
             free_bytes: u64::MAX,
+            quiet: None,
         }
     }
 
@@ -81,6 +92,27 @@ impl DiskBudget {
         entries >= self.unsaved_entries_max(entries_limit)
             || self.is_log_long(bytes)
             || self.has_state_shrunk()
+    }
+
+    /// Whether to use a lull for a save, which shortens the next start. Call it at intervals, with the size of the log after the checkpoint.
+    ///
+    /// That log must have an eighth of the state's size. A fixed limit turns such saves off.
+    pub fn is_save_due_in_lull(&mut self, unsaved_bytes: u64, now: Instant) -> bool {
+        self.quiet
+            .take_if(|(_, bytes)| bytes.abs_diff(unsaved_bytes) >= LULL_BYTES);
+        let (since, _) = *self.quiet.get_or_insert((now, unsaved_bytes));
+        now >= since + LULL && self.is_worth_saving(unsaved_bytes, self.state_bytes / 8)
+    }
+
+    /// Whether a save before the log closes takes less time than it spares the next start. A fixed limit turns such saves off.
+    #[must_use]
+    pub fn is_save_due_at_close(&self, unsaved_bytes: u64) -> bool {
+        self.is_worth_saving(unsaved_bytes, self.state_bytes / 2)
+    }
+
+    fn is_worth_saving(&self, unsaved_bytes: u64, bytes_min: u64) -> bool {
+        self.bytes_limit == CompactionLimit::Adaptive
+            && unsaved_bytes >= bytes_min.max(EARLY_BYTES_MIN)
     }
 
     /// Whether the log after the checkpoint has grown enough to save the state again.
@@ -178,6 +210,31 @@ mod tests {
             assert!(objects * OBJECT / updates <= 340, "{objects}");
             assert!(updates < objects, "a start replays less than it loads");
         }
+    }
+
+    #[test]
+    fn only_a_lull_after_a_long_log_brings_a_save_forward() {
+        // Returns the first tenth of a second at which a save is due.
+        let first = |mut budget: DiskBudget, unsaved: u64, each_tenth: u64| {
+            let start = Instant::now();
+            let at = |tenth: u64| start + Duration::from_millis(100 * tenth);
+            (0..100).find(|it| budget.is_save_due_in_lull(unsaved + it * each_tenth, at(*it)))
+        };
+        let large = budget(800 * MIB, 800 * MIB);
+        assert_eq!(first(large, 100 * MIB, 0), Some(20));
+        assert_eq!(
+            first(large, 100 * MIB, 10_000),
+            Some(20),
+            "heartbeats are no load"
+        );
+        assert_eq!(first(large, 100 * MIB, 20_000), None);
+        assert_eq!(first(large, 99 * MIB, 0), None);
+        assert_eq!(first(budget(MIB, MIB), 7 * MIB, 0), None);
+        assert_eq!(
+            first(DiskBudget::new(Fixed(u64::MAX), 0), 100 * MIB, 0),
+            None
+        );
+        assert!(large.is_save_due_at_close(400 * MIB) && !large.is_save_due_at_close(399 * MIB));
     }
 
     #[test]

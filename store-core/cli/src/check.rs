@@ -1,6 +1,5 @@
 //! The command `check`.
 
-use std::fs;
 use std::io::Write;
 
 use store_core::internal::offline;
@@ -8,6 +7,7 @@ use store_core::{Schema, StoreOptions};
 
 use crate::Result;
 use crate::format::{describe_fields, describe_unknown};
+use crate::memory::{Budget, Load, resident_kib};
 use crate::progress::Progress;
 use crate::source::{Files, Source};
 use crate::tables::Table;
@@ -17,13 +17,11 @@ const HARMLESS: &str = "No transaction is lost, because the other files replace 
 
 const NOT_READ: &str = "\nThis program does not read these stored fields:";
 
-/// In a smaller state, the buffers and threads of the load would distort the memory of the objects.
-const MEASURABLE_BYTES: usize = 8 << 20;
-
 pub(crate) fn run<S: Schema>(
     files: &Files<'_>,
     tables: &[Table<S>],
     options: &StoreOptions,
+    budget: Option<Budget>,
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
@@ -33,7 +31,7 @@ pub(crate) fn run<S: Schema>(
         .as_ref()
         .map(|dir| dir.damaged_files(offline::verify));
     let damaged = damaged.transpose()?.unwrap_or_default();
-    let checked = describe(files, tables, options, out, progress);
+    let checked = describe(files, tables, options, budget, out, progress);
     if damaged.is_empty() {
         return checked;
     }
@@ -50,13 +48,15 @@ fn describe<S: Schema>(
     files: &Files<'_>,
     tables: &[Table<S>],
     options: &StoreOptions,
+    budget: Option<Budget>,
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
     let before = resident_kib();
     let Source { state, origin } = &files.read(None, &progress)?;
-    let memory = resident_kib().zip(before);
     progress.show("checking the objects");
+    let state = &offline::indexed(state)?;
+    let memory = resident_kib().zip(before);
     let (version, digest) = (state.version(), state.digest());
     let bytes: Vec<_> = tables.iter().map(|table| (table.bytes)(state)).collect();
     let (state, admitted) = offline::admit(state, &options.kept_fields);
@@ -87,9 +87,24 @@ fn describe<S: Schema>(
             writeln!(out, "cluster:   {}", proposer_raft::ClusterId::new(cluster))?;
         }
     }
-    if let Some((after, before)) = memory {
-        let memory = describe_memory(after.saturating_sub(before), bytes.iter().sum());
-        writeln!(out, "memory:    {memory}")?;
+    let sizes = || tables.iter().zip(&bytes);
+    let load = memory.map(|(after, before)| Load {
+        resident: after.saturating_sub(before) << 10,
+        encoded: bytes.iter().sum(),
+        without_tombstones: sizes()
+            .filter(|(table, _)| !(table.has_tombstones)(state))
+            .map(|(_, bytes)| bytes)
+            .sum(),
+    });
+    if let Some(load) = &load {
+        writeln!(out, "memory:    {}", load.describe())?;
+    }
+    if let Some(budget) = budget {
+        writeln!(
+            out,
+            "quota:     {}",
+            budget.describe(load.as_ref(), options)
+        )?;
     }
     writeln!(out, "epoch:     {}", state.epoch())?;
     writeln!(out, "\n{:>10} {:>13}  TABLE", "OBJECTS", "BYTES")?;
@@ -108,23 +123,4 @@ fn describe<S: Schema>(
         return Err(flaws.join("\n").into());
     }
     Ok(out.write_all(describe_unknown(&offline::unknown_fields(state)).as_bytes())?)
-}
-
-/// Returns the resident memory of this process without its code, if the system tells it as Linux does.
-fn resident_kib() -> Option<usize> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let mut lines = status.lines();
-    let figure = lines.find_map(|line| line.strip_prefix("RssAnon:")?.strip_suffix("kB"));
-    figure?.trim().parse().ok()
-}
-
-/// Compares the memory that a state has taken with its encoded size.
-fn describe_memory(kib: usize, encoded: usize) -> String {
-    if encoded < MEASURABLE_BYTES {
-        let least = MEASURABLE_BYTES >> 20;
-        return format!("not measured, because the state has less than {least} MiB");
-    }
-    let (mib, tenths) = (kib.div_ceil(1 << 10), (10 * kib).div_ceil(encoded >> 10));
-    let (whole, tenth, encoded) = (tenths / 10, tenths % 10, encoded >> 20);
-    format!("{mib} MiB, which is {whole}.{tenth} times the encoded size of {encoded} MiB")
 }

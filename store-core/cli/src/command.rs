@@ -8,6 +8,7 @@ use proposer::{Key, Version};
 use proposer_journal::JournalOptions;
 use store_core::{Schema, StoreOptions};
 
+use crate::memory::Budget;
 use crate::progress::Progress;
 use crate::source::Files;
 use crate::tables::Table;
@@ -32,6 +33,9 @@ pub enum DataCommand {
         /// A file or pipe with the key of the source: 32 bytes, or 64 hexadecimal digits
         #[arg(long, value_name = "FILE")]
         key_file: Option<PathBuf>,
+        /// Print the largest quota with which such objects fit into this much memory. Subtract the program's own memory first
+        #[arg(long, value_name = "MIB")]
+        memory_limit_mib: Option<u32>,
     },
     /// Print the objects as JSON Lines: in plain text, also from an encrypted source
     ///
@@ -121,7 +125,9 @@ pub(crate) fn run<S: Schema>(
     out: &mut dyn Write,
     progress: Progress,
 ) -> Result {
-    let (DataCommand::Check { source, key_file }
+    let (DataCommand::Check {
+        source, key_file, ..
+    }
     | DataCommand::Export {
         source, key_file, ..
     }
@@ -134,8 +140,21 @@ pub(crate) fn run<S: Schema>(
     let tables = Table::<S>::all()?;
     let key = given.as_ref().or(key);
     match command {
-        DataCommand::Check { .. } => {
-            check::run(&Files::open(source, key)?, &tables, options, out, progress)
+        DataCommand::Check {
+            memory_limit_mib, ..
+        } => {
+            let budget = memory_limit_mib.map(|limit_mib| Budget {
+                limit_mib,
+                is_encrypted: key.is_some(),
+            });
+            check::run(
+                &Files::open(source, key)?,
+                &tables,
+                options,
+                budget,
+                out,
+                progress,
+            )
         }
         DataCommand::Export {
             table, at, output, ..

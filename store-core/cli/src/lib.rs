@@ -38,6 +38,7 @@ mod flaws;
 mod input;
 mod json;
 mod lines;
+mod memory;
 mod place;
 mod prefix;
 mod progress;

@@ -48,26 +48,47 @@ pub(crate) struct Imported {
     pub(crate) edited: Option<String>,
 }
 
+/// The encoding of an object as its JSON shows it.
+#[derive(Clone, Copy)]
+struct Shown<'a> {
+    bytes: &'a [u8],
+    /// Whether a stowed value has other bytes than the stored ones.
+    is_renewed: bool,
+}
+
 pub(crate) fn write<S: Schema, O: Object, F: Form<O>>(
     state: &Snapshot<S>,
     objects: &[&Arc<O>],
 ) -> Result<Lines> {
     let head = format!(r#"{{"table":{},"#, serde_json::to_string(O::TABLE)?);
-    let mut lines = Lines::default();
+    let (mut lines, mut bytes) = (Lines::default(), Vec::new());
     for object in objects.iter().map(|it| &***it) {
         let out = &mut lines.text;
         let line = out.len();
         out.extend(head.as_bytes());
         let whole = offline::record_with_unknown_fields(state, object);
         let whole = whole.map_err(|error| format!("{}: {error}", offline::name(object)))?;
-        if let Err(error) = write_json::<O, F>(object, whole.as_deref(), line, out) {
+        let renewed = offline::renew(object, &mut bytes);
+        let is_own_encoding = matches!(renewed, Ok(false));
+        let written = renewed.and_then(|is_renewed| {
+            let shown = Shown {
+                bytes: &bytes,
+                is_renewed,
+            };
+            write_json::<O, F>(object, shown, whole.as_deref(), line, out)
+        });
+        if let Err(error) = written {
             out.truncate(line + head.len());
             out.extend(br#""base64":"#);
             write_record(object, whole.as_deref(), out)?;
             let note = format!("{}: {error}", offline::name(object));
             lines.encoded.push((lines.objects, note));
         }
-        let hash = offline::fingerprint(object);
+        if !is_own_encoding {
+            bytes.clear();
+            object.encode(&mut bytes);
+        }
+        let hash = offline::fingerprint(object, &bytes);
         writeln!(out, r#","hash":"{hash:016x}"}}"#)?;
         (lines.objects, lines.sum) = (lines.objects + 1, lines.sum.wrapping_add(hash));
     }
@@ -85,6 +106,7 @@ fn write_record<O: Object>(object: &O, whole: Option<&[u8]>, out: &mut Vec<u8>) 
 /// Appends an object and its guards to the line that begins at `line`. Fails unless an import would get the same object from it.
 fn write_json<O: Object, F: Form<O>>(
     object: &O,
+    shown: Shown<'_>,
     whole: Option<&[u8]>,
     line: usize,
     out: &mut Vec<u8>,
@@ -94,12 +116,10 @@ fn write_json<O: Object, F: Form<O>>(
     out.extend(br#""object":"#);
     let (start, mut numbers) = (out.len(), Numbers::default());
     F::write(object, out, &mut numbers)?;
-    let renewed = offline::renewed(object)?;
-    let shown = renewed.as_ref().unwrap_or(object);
-    if !offline::encode_alike(shown, &F::read(&out[start..])?) {
+    if !offline::encodes_like(&F::read(&out[start..])?, shown.bytes) {
         return Err("a value would change, such as a float that is not finite".into());
     }
-    if renewed.is_some() || whole.is_some() {
+    if shown.is_renewed || whole.is_some() {
         // Another release has written the object, and JSON shows only what this one knows of it.
         let hash = json_hash(&out[start..])?;
         write!(out, r#","object_hash":"{hash}","base64":"#)?;
@@ -115,15 +135,15 @@ fn write_json<O: Object, F: Form<O>>(
         let mut retyped = Vec::new();
         numbers.retypes = true;
         F::write(object, &mut retyped, &mut numbers)?;
-        if !is_read_as::<O, F>(&retyped, shown) {
+        if !is_read_as::<O, F>(&retyped, shown.bytes) {
             out.extend(br#","float_guard":1.0"#);
         }
     }
     Ok(())
 }
 
-fn is_read_as<O: Object, F: Form<O>>(text: &[u8], object: &O) -> bool {
-    F::read(text).is_ok_and(|read| offline::encode_alike(object, &read))
+fn is_read_as<O: Object, F: Form<O>>(text: &[u8], encoding: &[u8]) -> bool {
+    F::read(text).is_ok_and(|read| offline::encodes_like(&read, encoding))
 }
 
 pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
@@ -149,7 +169,7 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         .base64
         .map(|it| read_base64(it.get().as_bytes()))
         .transpose()?;
-    let mut object = match (line.object, &record) {
+    let object = match (line.object, &record) {
         (Some(given), None) => read_json::<O, F>(given.get().as_bytes())?,
         (None, Some(record)) => offline::decode(record)?,
         (Some(shown), Some(record)) => {
@@ -165,42 +185,57 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         }
         (None, None) => return Err("a line needs either `object` or `base64`".into()),
     };
-    // The fingerprint needs the encoding.
-    let mut stored = Decoded::from(offline::stored::<S, O>(&object)?);
-    if let Some(record) = &record {
-        stored = offline::read::<S, O>(record)?;
-    }
-    let (fingerprint, meta) = (offline::fingerprint(&object), object.meta());
+    let mut bytes = Vec::with_capacity(line.object.map_or(0, |it| it.get().len()));
+    offline::encode_checked(&object, &mut bytes)?;
+    let fingerprint = offline::fingerprint(&object, &bytes);
     let origin = line
         .hash
         .and_then(|hash| u64::from_str_radix(hash, 16).ok());
-    let is_edited = origin != Some(fingerprint) || meta.version > stamp.exported;
-    if is_edited {
-        object.set_meta(Meta {
-            version: stamp.version,
-            created: meta.created.or(Some(stamp.now)),
-            updated: Some(stamp.now),
-        });
-        stored = offline::replacing(&stored, offline::stored::<S, O>(&object)?)?;
-        let (bytes, max) = (
-            Event::Deleted(stored.object().clone()).encoded_len(),
-            stamp.payload_bytes_max,
-        );
-        if bytes > max {
-            return Err(format!(
-                "{} takes {bytes} bytes, but a transaction has at most {max}, so the store could not change it; shorten it, \
-                 or give `--payload-bytes-max` the limit of your log",
-                offline::name(&object)
-            )
-            .into());
-        }
-    }
+    let is_edited = origin != Some(fingerprint) || object.meta().version > stamp.exported;
+    let edited = is_edited.then(|| offline::name(&object));
+    let recorded = record.map(|it| offline::read::<S, O>(&it)).transpose()?;
+    let object = match recorded {
+        _ if is_edited => stamped::<S, O>(object, recorded.as_ref(), stamp)?,
+        Some(recorded) => recorded,
+        None => offline::unchanged::<S, O>(object).into(),
+    };
     Ok(Imported {
-        object: stored,
+        object,
         fingerprint,
         origin,
-        edited: is_edited.then(|| offline::name(&object)),
+        edited,
     })
+}
+
+/// Returns an edited object with its new version, and with the unknown fields of its record.
+fn stamped<S: Schema, O: Object>(
+    mut object: O,
+    recorded: Option<&Decoded>,
+    stamp: &Stamp,
+) -> Result<Decoded> {
+    object.set_meta(Meta {
+        version: stamp.version,
+        created: object.meta().created.or(Some(stamp.now)),
+        updated: Some(stamp.now),
+    });
+    let new = offline::stored::<S, O>(&object)?;
+    let stored = match recorded {
+        Some(recorded) => offline::replacing(recorded, new)?,
+        None => new.into(),
+    };
+    let (bytes, max) = (
+        Event::Deleted(stored.object().clone()).encoded_len(),
+        stamp.payload_bytes_max,
+    );
+    if bytes > max {
+        return Err(format!(
+            "{} takes {bytes} bytes, but a transaction has at most {max}, so the store could not change it; shorten it, \
+             or give `--payload-bytes-max` the limit of your log",
+            offline::name(&object)
+        )
+        .into());
+    }
+    Ok(stored)
 }
 
 /// Returns a hash of a JSON value that depends neither on its spaces nor on the order of its keys.
@@ -215,7 +250,8 @@ fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {
     let (object, mut kept) = (F::read(given)?, Vec::with_capacity(given.len()));
     F::write(&object, &mut kept, &mut Numbers::default())?;
     json_fields::check(given, &kept, Refused::All, &|text| {
-        is_read_as::<O, F>(text, &object)
+        let mut own = Vec::new();
+        object.encode_checked(&mut own).is_ok() && is_read_as::<O, F>(text, &own)
     })?;
     Ok(object)
 }

@@ -45,7 +45,7 @@ impl<'a> Files<'a> {
         Ok(Self { path, key, dir })
     }
 
-    /// Reads the newest state, or that of the version `at`.
+    /// Reads the newest state, or that of the version `at`. It has no indexes.
     pub(crate) fn read<S: Schema>(
         &self,
         at: Option<Version>,

@@ -27,6 +27,7 @@ pub(crate) struct Table<S: Schema> {
     pub(crate) format: u32,
     /// Returns the encoded size of all objects.
     pub(crate) bytes: fn(&Snapshot<S>) -> usize,
+    pub(crate) has_tombstones: fn(&Snapshot<S>) -> bool,
     pub(crate) export: Export<S>,
     pub(crate) import: fn(&Line<'_>, &Stamp) -> Result<Imported>,
     flaws: FindFlaws<S>,
@@ -85,6 +86,13 @@ impl<S: Schema> Table<S> {
                     .map(|it| it.encoded_len())
                     .sum()
             },
+            has_tombstones: |state| {
+                let table = offline::table::<S, O>(state);
+                table
+                    .find(Query::all())
+                    .take(1)
+                    .all(|it| it.tombstone().is_some())
+            },
             export: export::<S, O, F>,
             import: lines::read::<S, O, F>,
             flaws: offline::flaws::<S, O>,
@@ -110,8 +118,9 @@ fn refuse<S: Schema>(
 }
 
 fn unreadable<S: Schema, O: Object>(state: &Snapshot<S>, report: &mut dyn FnMut(&[u8], String)) {
+    let mut bytes = Vec::new();
     for object in offline::table::<S, O>(state).find(Query::all()) {
-        if let Err(error) = offline::renewed(&**object) {
+        if let Err(error) = offline::renew(&**object, &mut bytes) {
             report(&[], format!("{}: {error}", offline::name(&**object)));
         }
     }

@@ -220,7 +220,7 @@ fn constant(declaration: &Declaration<'_>, index: &Index<'_>) -> TokenStream {
                 Shape::List => quote_spanned!(span=> keys.extend(#field)),
                 Shape::Map => quote_spanned! {span=>
                     for (key, value) in #field {
-                        keys.push(&(::std::clone::Clone::clone(key), ::std::clone::Clone::clone(value)));
+                        keys.push_entry(key, value);
                     }
                 },
             };

@@ -53,6 +53,8 @@ pub(crate) struct Draft {
     pub(crate) bytes: usize,
     /// The size of their new objects.
     added: Growth,
+    /// The size of their old objects, if it was measured before the transaction.
+    pub(super) removed: Option<Growth>,
     /// Cache of the last slot read; updates usually follow a read of the same object.
     pub(super) last_read: AtomicU32,
     /// The objects before which a portion of deletions has ended.
@@ -89,6 +91,7 @@ impl Draft {
             records,
             bytes: 0,
             added: Growth::default(),
+            removed: None,
             last_read: AtomicU32::new(0),
             portion_ends: Vec::new(),
             largest_cascade: Size::default(),
@@ -133,6 +136,18 @@ impl Draft {
         given: Version,
     ) -> Result<&DynObject, UpdateError> {
         let body = read_back::written(&mut new, &mut self.records)?;
+        self.update_staged(slot, new, body, given)
+    }
+
+    /// Like [`Draft::update`], for an object whose record is staged.
+    #[inline]
+    pub(super) fn update_staged(
+        &mut self,
+        slot: Option<u32>,
+        new: DynObject,
+        body: Body,
+        given: Version,
+    ) -> Result<&DynObject, UpdateError> {
         self.check(&Checked::Update(&new))?;
         let ordinal = new.ordinal();
         if let (Some(slot), Some(_)) = (slot, self.setting.links) {
@@ -142,7 +157,7 @@ impl Draft {
         self.replace(slot, new, body, Some(given))
     }
 
-    /// Like [`Draft::update`], for an object whose record is staged. It checks neither rules nor references.
+    /// Like [`Draft::update_staged`], but checks neither rules nor references.
     pub(super) fn replace(
         &mut self,
         slot: Option<u32>,

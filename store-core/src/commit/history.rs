@@ -25,6 +25,12 @@ const PART_BYTES: usize = 256 << 10;
 const CHANGES_MIN: usize = 10_000;
 const CHANGES_MAX: usize = 1 << 16;
 
+/// Large objects stay structs in the newest part of the history only, which is its limit in bytes divided by this.
+const UNPACKED_DIVISOR: usize = 8;
+/// Objects of this average size are large. The default limits keep as many smaller ones as [`CHANGES_MAX`] allows, and packing those would
+/// slow down their writes by a tenth.
+const LARGE_OBJECT_BYTES: usize = 1 << 10;
+
 /// The transactions after a position.
 pub(crate) enum After {
     /// All of them, up to the newest.
@@ -49,6 +55,9 @@ pub(crate) struct History {
     is_sized_by_state: bool,
     bytes: usize,
     bytes_max: usize,
+    /// The parts of `changes` and `bytes` that are packed.
+    packed_changes: usize,
+    packed_bytes: usize,
     /// During a replay: the transactions that no longer fit. The threads that decode free them.
     pub(crate) evicted: Option<Vec<Changes>>,
 }
@@ -66,6 +75,8 @@ impl History {
             is_sized_by_state: changes_max == StoreOptions::HISTORY_BY_STATE,
             bytes: 0,
             bytes_max,
+            packed_changes: 0,
+            packed_bytes: 0,
             evicted: None,
         }
     }
@@ -87,6 +98,7 @@ impl History {
             forgotten.push(packed.into_objects());
         }
         (self.changes, self.bytes) = (0, 0);
+        (self.packed_changes, self.packed_bytes) = (0, 0);
         (self.start, self.epoch) = (version, epoch);
     }
 
@@ -123,6 +135,8 @@ impl History {
             if let Some((version, packed)) = self.packed.pop_front() {
                 self.changes -= packed.changes();
                 self.bytes -= packed.kept_len;
+                self.packed_changes -= packed.changes();
+                self.packed_bytes -= packed.kept_len;
                 self.start = version;
                 forgotten.push(packed.into_objects());
             } else if let Some((version, changes)) = self.entries.pop_front() {
@@ -160,13 +174,23 @@ impl History {
             }
             _ => self.changes_max,
         };
-        self.changes > changes_max || self.bytes > self.bytes_max
+        // Packing would slow down a replay, and its log still has these transactions.
+        let is_replay = self.evicted.is_some();
+        self.changes > changes_max
+            || self.bytes > self.bytes_max
+            || (is_replay && self.is_pack_due())
     }
 
-    /// Returns the oldest transaction that is not packed, if it is not newer than `through`.
-    pub(crate) fn next_to_pack(&self, through: Version) -> Option<Changes> {
-        let (version, changes) = self.entries.front()?;
-        (*version <= through).then(|| changes.clone())
+    /// Whether it has too many large objects as structs, which take several times their encoded size.
+    pub(crate) const fn is_pack_due(&self) -> bool {
+        let bytes = self.bytes - self.packed_bytes;
+        bytes > self.bytes_max / UNPACKED_DIVISOR
+            && bytes / LARGE_OBJECT_BYTES >= self.changes - self.packed_changes
+    }
+
+    /// Returns the oldest transaction that is not packed.
+    pub(crate) fn next_to_pack(&self) -> Option<(Version, Changes)> {
+        self.entries.front().cloned()
     }
 
     /// Replaces the result of [`History::next_to_pack`], unless it was evicted meanwhile. The caller's clone keeps the objects alive, so
@@ -177,6 +201,8 @@ impl History {
         if let Some((version, entry)) = self.entries.pop_front_if(is_same) {
             // It may have been measured meanwhile.
             packed.kept_len = entry.kept_len();
+            self.packed_changes += packed.changes();
+            self.packed_bytes += packed.kept_len;
             self.packed.push_back((version, packed));
         }
     }

@@ -19,6 +19,7 @@ pub(crate) mod options;
 pub(crate) mod packed;
 pub(crate) mod pipeline;
 pub(crate) mod portion;
+pub(crate) mod prepared;
 pub(crate) mod quota;
 pub(crate) mod retired;
 pub(crate) mod room;

@@ -43,7 +43,10 @@ pub struct StoreOptions {
     pub batch_bytes_max: usize,
     /// Maximum number of committed changes kept in memory for watches that resume. Default: [`StoreOptions::HISTORY_BY_STATE`].
     pub history_changes_max: usize,
-    /// Maximum encoded size of these changes, in bytes. Objects take several times that size in memory. Default: 64 MiB.
+    /// Maximum encoded size of these changes, in bytes. Default: 64 MiB.
+    ///
+    /// A struct takes several times its encoded size in memory. So if the objects have 1 KiB or more on average, only the newest eighth of
+    /// the history keeps structs, and the rest keeps their bytes.
     ///
     /// A transaction counts with its size in the log. In a store with a quota or a log on disk, it counts with the objects that it has
     /// replaced if those are larger, because the history keeps them.

@@ -3,7 +3,7 @@
 //! Each object has one slot, which the transaction that wrote it shares with the one that removed it. A slot is encoded only once nothing
 //! else refers to its object, so that the bytes always replace it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Weak};
 
 use proposer::DecodeError;
@@ -84,14 +84,17 @@ fn unpack(slot: &Slot) -> Result<DynObject, DecodeError> {
 pub(crate) struct Packer {
     /// The objects that no packed transaction has removed, by their addresses.
     stored: HashMap<usize, Weak<Slot>>,
-    removed: Vec<Weak<Slot>>,
+    /// The size of `stored` after its evicted slots were last removed.
+    pruned_len: usize,
+    removed: VecDeque<Weak<Slot>>,
 }
 
 impl Packer {
     pub(crate) fn new() -> Self {
         Self {
             stored: HashMap::new(),
-            removed: Vec::new(),
+            pruned_len: 0,
+            removed: VecDeque::new(),
         }
     }
 
@@ -119,12 +122,23 @@ impl Packer {
         }
     }
 
-    /// Encodes the removed objects that only the history keeps. The others stay for the next call.
-    pub(crate) fn encode_removed(&mut self) {
+    /// Encodes the removed objects that only the history keeps. It looks at `count` of them, and the others stay for the next call.
+    pub(crate) fn encode_removed(&mut self, count: usize) {
+        for _ in 0..count.min(self.removed.len()) {
+            let slot = self.removed.pop_front();
+            let is_kept = |slot: &Weak<Slot>| slot.upgrade().is_some_and(|slot| !try_encode(&slot));
+            self.removed.extend(slot.filter(is_kept));
+        }
+        if self.stored.len() > 2 * self.pruned_len {
+            self.prune();
+        }
+    }
+
+    /// Frees what it knows about evicted transactions.
+    pub(crate) fn prune(&mut self) {
         self.stored.retain(|_, slot| slot.strong_count() > 0);
-        self.removed
-            .retain(|slot| slot.upgrade().is_some_and(|slot| !try_encode(&slot)));
-        self.stored.shrink_to_fit();
+        self.pruned_len = self.stored.len();
+        self.stored.shrink_to(2 * self.pruned_len);
         self.removed.shrink_to_fit();
     }
 }

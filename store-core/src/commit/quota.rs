@@ -70,9 +70,11 @@ impl Intake {
         })
     }
 
-    /// Counts an object. Returns whether the restore may still need it.
-    pub(crate) fn admits(&mut self, object: &DynObject) -> bool {
-        self.bytes += len(object);
+    /// Counts an object whose encoding has this size. Returns whether the restore may still need it.
+    pub(crate) fn admits(&mut self, object: &DynObject, body_len: usize) -> bool {
+        self.bytes += Growth::of_body(object.kind(), body_len)
+            .in_quota
+            .cast_unsigned();
         if self.refusal().is_none() {
             self.unmeasured.push(object.clone());
         }
@@ -95,13 +97,10 @@ impl Intake {
     }
 }
 
-/// Returns the bytes that an object takes of the quota.
-fn len(object: &DynObject) -> u64 {
-    Growth::of(object).in_quota.cast_unsigned()
-}
-
-/// Like [`len`], without the object's version and times.
+/// Returns the bytes that an object takes of the quota, without its version and times.
 fn content_len(object: &DynObject) -> u64 {
     let content = object.with_meta(Meta::default());
-    len(content.as_ref().unwrap_or(object))
+    Growth::of(content.as_ref().unwrap_or(object))
+        .in_quota
+        .cast_unsigned()
 }

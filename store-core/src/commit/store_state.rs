@@ -17,6 +17,7 @@
 
 mod admission;
 mod applying;
+mod packing;
 mod recovery;
 mod replica;
 
@@ -43,7 +44,7 @@ use crate::view::snapshot::{AnySnapshot, Root};
 use crate::wait::position::Epochs;
 use crate::wait::predicate::{self, Running};
 use crate::wait::published::Published;
-use crate::wait::sync::atomic::AtomicBool;
+use crate::wait::sync::atomic::{AtomicBool, Ordering};
 use crate::wait::sync::{Condvar, Mutex, MutexGuard, lock};
 use crate::wait::ticket::Relay;
 use crate::wait::wait_for::Versions;
@@ -71,12 +72,14 @@ pub(crate) struct StoreState {
     /// Locked alone or under `committing`, and before the locks of the queue.
     unread: Mutex<Unread>,
     /// Locked before all others.
-    pub(crate) packer: Mutex<Packer>,
+    packer: Mutex<Packer>,
+    /// A copy of the history's answer, so that a commit need not lock the pipeline again.
+    is_pack_due: AtomicBool,
     relay: Arc<Relay>,
     /// Changed only under `committing`.
     pub(crate) size: Arc<StateSize>,
     pub(crate) program: Program,
-    /// Cleared under `committing`.
+    /// Cleared under `committing`. Until then, the tables have no indexes, because building them at once is faster.
     is_opening: AtomicBool,
     /// Whether the log has yet to deliver what others had committed before its start. Cleared under `committing`.
     is_catching_up: AtomicBool,
@@ -86,7 +89,7 @@ impl StoreState {
     pub(crate) fn new(schema: &'static SchemaDef, options: StoreOptions) -> Self {
         let root = Arc::new(Root {
             position: LogPosition::default(),
-            tables: Tables::new(schema.kinds()),
+            tables: Tables::without_indexes(schema.kinds()),
         });
         let pipeline = Pipeline::new(Arc::clone(&root), &options);
         Self {
@@ -104,6 +107,7 @@ impl StoreState {
             watchers: Queue::new(),
             unread: Mutex::new(Unread::default()),
             packer: Mutex::new(Packer::new()),
+            is_pack_due: AtomicBool::new(false),
             relay: Arc::default(),
             program: Program::new(schema, options.kept_fields.clone(), options.is_canary),
             is_opening: AtomicBool::new(true),
@@ -156,6 +160,8 @@ impl StoreState {
             after.has_replaced_state = true;
         }
         after.effects.announce |= pipeline.has_state() && self.standing.note_state();
+        self.is_pack_due
+            .store(pipeline.history.is_pack_due(), Ordering::Relaxed);
         let has_waiting_writers = pipeline.room.threads > 0;
         let unread_bytes_max = pipeline.quota.map(|_| pipeline.unread_bytes_max);
         drop(pipeline);

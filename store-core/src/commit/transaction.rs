@@ -165,10 +165,14 @@ impl<'a> OpenTransaction<'a> {
             leader.check_formats(&self.draft, base)?;
             leader.list_build(&mut self.draft, base);
         }
+        let removed = self.draft.removed;
         let (tables, mut payload) = self.draft.into_parts(base);
         // Measuring visits the old objects, so it comes before the pipeline is locked.
         let (changes, added) = (&mut payload.content.changes, payload.content.added);
-        let growth = shared.size.measure(changes, added);
+        let growth = match added.zip(removed) {
+            Some((added, removed)) => Some(added - changes.note_removed(removed)),
+            None => shared.size.measure(changes, added),
+        };
         let over_quota = usage.and_then(|usage| usage.refusal(changes, growth?));
         let ticket = Arc::new(Ticket::default());
 

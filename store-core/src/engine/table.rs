@@ -186,6 +186,11 @@ impl<O: Object> Table<O> {
         self.slots().get(slot)
     }
 
+    /// Like [`Table::row`], for a slot that may be free.
+    pub(crate) fn find_row(&self, slot: u32) -> Option<&Arc<O>> {
+        self.slots().find(slot)
+    }
+
     /// Like [`Table::row`], for an object that will probably be replaced.
     pub(crate) fn row_to_replace(&self, slot: u32) -> &Arc<O> {
         self.slots().prefetch(slot);

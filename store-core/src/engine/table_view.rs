@@ -131,7 +131,7 @@ impl<'a> TableView<'a> {
     }
 
     /// Passes the slots of a share of the objects, in primary key order, and at most [`BATCH`] at once.
-    pub(super) fn for_each_batch(&self, share: Share, visit: &mut dyn FnMut(&[u32])) {
+    pub(crate) fn for_each_batch(&self, share: Share, visit: &mut dyn FnMut(&[u32])) {
         let mut scan = self.scan(None, false);
         let runs = std::iter::from_fn(|| self.next_run(None, &mut scan, (&[], None))).fuse();
         for run in runs.skip(share.number).step_by(share.of) {

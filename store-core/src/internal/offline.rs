@@ -22,13 +22,14 @@ pub use crate::object::excerpt::excerpt;
 use crate::object::key::KeyBuf;
 use crate::object::purpose;
 use crate::object::query::Query;
+use crate::object::query::plan::Plan;
 use crate::object::{self, Object, fnv, with_buffer};
-use crate::saved::loaded::Loaded;
+use crate::saved::loaded::{Loaded, Reader};
 use crate::schema::Schema;
 pub use crate::schema::decoded::Decoded;
 use crate::schema::dyn_object::DynObject;
 pub use crate::schema::formats::parse as parse_formats;
-use crate::schema::kind_def::{KindDef, Uniqueness};
+use crate::schema::kind_def::{Indexing, KindDef};
 use crate::view::read::Read as _;
 use crate::view::snapshot::{AnySnapshot, Root, Snapshot};
 
@@ -48,10 +49,32 @@ pub fn describe_query<O>(query: &Query<O>) -> Vec<u8> {
     bytes
 }
 
-/// Lets `read` fill an empty replica. Returns its result and the state.
+/// Whether a query reads only the objects that it returns. For `store-inspect`.
+#[must_use]
+pub const fn is_one_scan<O>(query: &Query<O>) -> bool {
+    matches!(
+        query.plan,
+        Plan::All | Plan::Primary(_) | Plan::Range { .. }
+    )
+}
+
+/// Lets `read` fill an empty replica. Returns its result and the state, which has no indexes yet.
 pub fn load<S: Schema, T>(read: impl FnOnce(Arc<dyn Replica>) -> T) -> (T, Snapshot<S>) {
     let state = Arc::new(StoreState::new(S::def(), StoreOptions::default()));
     (read(state.clone()), Snapshot::of(state.snapshot()))
+}
+
+/// Returns a state of [`load`] with its indexes.
+///
+/// # Errors
+/// If a key is too long, or an index function panics.
+pub fn indexed<S: Schema>(state: &Snapshot<S>) -> Result<Snapshot<S>, String> {
+    let (position, mut tables) = (state.any.root.position, state.any.root.tables.clone());
+    tables.build_indexes(position.version)?;
+    Ok(Snapshot::of(AnySnapshot::new(Arc::new(Root {
+        position,
+        tables,
+    }))))
 }
 
 /// Builds a state from the objects of each kind.
@@ -62,11 +85,11 @@ pub fn build<S: Schema>(
     position: LogPosition,
     kinds: &[Vec<Decoded>],
 ) -> Result<Snapshot<S>, String> {
-    let mut loaded = Loaded::new(S::def());
+    let mut loaded = Loaded::new(Reader::new(S::def()));
     for decoded in kinds.iter().flatten() {
-        loaded.add_object(decoded.object.clone(), decoded.residue.clone());
+        loaded.add_object(decoded.clone());
     }
-    let tables = loaded.into_tables(position.version, Uniqueness::Relaxed)?;
+    let tables = loaded.into_tables(position.version, Indexing::Relaxed)?;
     let root = Arc::new(Root { position, tables });
     Ok(Snapshot::of(AnySnapshot::new(root)))
 }
@@ -122,11 +145,27 @@ pub fn fork(from: LogPosition) -> Option<LogPosition> {
 /// If a store would refuse its encoding.
 pub fn stored<S: Schema, O: Object>(object: &O) -> Result<DynObject, DecodeError> {
     with_buffer(|bytes| {
-        if !object.encode_checked(bytes)?.accepts_copies {
-            object.check_decoded(decode(bytes).ok().as_ref())?;
-        }
+        encode_checked(object, bytes)?;
         kind::<S, O>().decode(O::FORMAT, bytes)
     })
+}
+
+/// Replaces the content of `bytes` by the encoding of an object.
+///
+/// # Errors
+/// If a store would refuse it.
+pub fn encode_checked<O: Object>(object: &O, bytes: &mut Vec<u8>) -> Result<(), DecodeError> {
+    bytes.clear();
+    if !object.encode_checked(bytes)?.accepts_copies {
+        object.check_decoded(decode(bytes).ok().as_ref())?;
+    }
+    Ok(())
+}
+
+/// Like [`stored`], for an object that a store has kept before.
+#[must_use]
+pub fn unchanged<S: Schema, O: Object>(object: O) -> DynObject {
+    DynObject::with((kind::<S, O>().object_type)(), Arc::new(object))
 }
 
 /// Decodes an object of any depth.
@@ -148,44 +187,38 @@ pub fn name<O: Object>(object: &O) -> String {
     format!("{} {}", O::TABLE, object::key_text(object.key()))
 }
 
-/// Whether two objects have the same encoding, apart from the order of a `HashMap`.
-pub fn encode_alike<O: Object>(one: &O, other: &O) -> bool {
-    with_buffer(|first| {
-        with_buffer(|second| {
-            one.encode(first);
-            other.encode(second);
-            object::distance(first, second) == 0
-        })
+/// Whether an object has this encoding, apart from the order of a `HashMap`.
+pub fn encodes_like<O: Object>(object: &O, bytes: &[u8]) -> bool {
+    with_buffer(|own| {
+        object.encode(own);
+        object::distance(own, bytes) == 0
     })
 }
 
-/// Returns an object with each stowed value as this release would stow it. `None` if that changes nothing.
+/// Replaces the content of `bytes` by the encoding of an object, with each stowed value as this release would stow it. Returns whether that
+/// has changed one.
 ///
 /// # Errors
 /// If a stowed value cannot be read.
-pub fn renewed<O: Object>(object: &O) -> Result<Option<O>, DecodeError> {
-    with_buffer(|bytes| {
-        let has_changed = purpose::renewing(|| object.encode(bytes))?;
-        has_changed.then(|| decode(bytes)).transpose()
-    })
+pub fn renew<O: Object>(object: &O, bytes: &mut Vec<u8>) -> Result<bool, DecodeError> {
+    bytes.clear();
+    purpose::renewing(|| object.encode(bytes))
 }
 
-/// Returns a hash that changes with each edit. Exports contain it, so it must never change: a stowed value counts with its bytes.
-pub fn fingerprint<O: Object>(object: &O) -> u64 {
-    let hash = with_buffer(|bytes| {
-        object.encode(bytes);
-        // The hash of the content takes all empty values for equal, and the order of the bytes may differ between processes.
-        let squares: u64 = bytes.iter().map(|byte| (u64::from(*byte) + 1).pow(2)).sum();
-        object
-            .content_hash()
-            .map_or_else(|| fnv::hash(bytes), |content| content ^ u128::from(squares))
-    });
-    let halves = hash.to_le_bytes();
-    halves
-        .as_chunks()
-        .0
+/// Returns a hash that changes with each edit. `bytes` is the object's encoding.
+///
+/// Exports contain it, so it must never change: a stowed value counts with its bytes.
+pub fn fingerprint<O: Object>(object: &O, bytes: &[u8]) -> u64 {
+    // The hash of the content takes all empty values for equal, and the order of the bytes may differ between processes.
+    let squares: u64 = bytes
         .iter()
-        .fold(0, |folded, half| folded ^ u64::from_le_bytes(*half))
+        .map(|byte| u64::from((u32::from(*byte) + 1).pow(2)))
+        .sum();
+    let content = object.content_hash();
+    let hash = content.map_or_else(|| fnv::hash(bytes), |it| it ^ u128::from(squares));
+    let halves = hash.to_le_bytes();
+    let halves = halves.as_chunks().0.iter();
+    halves.fold(0, |folded, half| folded ^ u64::from_le_bytes(*half))
 }
 
 /// Returns a table of a state.

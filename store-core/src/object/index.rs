@@ -251,6 +251,21 @@ impl<'a, K: ?Sized> Keys<'a, K> {
     }
 }
 
+impl<A, B> Keys<'_, (A, B)> {
+    /// Only `#[derive(Object)]` calls this. It adds the entry of a map, which it clones only if it must show the key.
+    #[doc(hidden)]
+    pub fn push_entry(&mut self, key: &A, value: &B)
+    where
+        A: Key + Clone,
+        B: Key + Clone,
+    {
+        if self.order.is_some() || self.visit.is_some() {
+            return self.push(&(key.clone(), value.clone()));
+        }
+        self.set.push(&(key, value));
+    }
+}
+
 impl<K: ?Sized> fmt::Debug for Keys<'_, K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Keys")

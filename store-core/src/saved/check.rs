@@ -9,10 +9,10 @@ use proposer::{Epoch, Key, RestoreError, Version};
 
 use crate::saved::digest::Digest;
 use crate::saved::load;
-use crate::saved::loaded::Keep;
+use crate::saved::loaded::Reader;
 use crate::schema::Schema;
 use crate::schema::def::SchemaDef;
-use crate::schema::kind_def::Uniqueness;
+use crate::schema::kind_def::Indexing;
 use crate::schema::program::{KEPT_BY_VARIABLE, Program};
 use crate::view::snapshot::{AnySnapshot, Root};
 
@@ -90,20 +90,17 @@ fn check(
     from: &mut dyn Read,
     key: Option<&Key>,
 ) -> Result<BackupReport, RestoreError> {
-    let (mut state, is_encrypted) = read_backup(schema, from, key, &Some)?;
+    let (mut state, is_encrypted) = read_backup(Reader::new(schema), from, key)?;
     Program::new(schema, KEPT_BY_VARIABLE.clone(), false).admit(&mut state.tables)?;
     let state = AnySnapshot::new(Arc::new(state));
     Ok(BackupReport::of(schema, &state, is_encrypted))
 }
 
-/// Returns the state in a backup, and whether that is encrypted. It has the objects that `keep` returns.
+/// Returns the state in a backup, and whether that is encrypted.
 pub(crate) fn read_backup(
-    schema: &'static SchemaDef,
+    reader: Reader<'_>,
     from: &mut dyn Read,
     key: Option<&Key>,
-    keep: Keep<'_>,
 ) -> Result<(Root, bool), RestoreError> {
-    backup::read(from, key, |saved| {
-        load(schema, saved, keep, Uniqueness::Enforced)
-    })
+    backup::read(from, key, |saved| load(reader, saved, Indexing::Enforced))
 }

@@ -5,27 +5,37 @@ use std::collections::VecDeque;
 
 use proposer::{DecodeError, Version};
 
+use crate::saved::merge::{Cursor, Overlap};
 use crate::schema::builds::Builds;
-use crate::schema::codec::{Item, Record, UnknownTable, read_record};
+use crate::schema::codec::{Item, UnknownTable, read_record};
 use crate::schema::decoded::Decoded;
 use crate::schema::def::SchemaDef;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::framing::Action;
-use crate::schema::kind_def::Uniqueness;
+use crate::schema::kind_def::Indexing;
 use crate::schema::residue::Residue;
 use crate::schema::tables::Tables;
 
-/// Gets a decoded object, and returns the object to keep in its place, if any. That one must have the same encoding.
-///
-/// It runs on the thread that has decoded the object, which then reuses the freed memory.
-pub(crate) type Keep<'a> = &'a (dyn Fn(DynObject) -> Option<DynObject> + Sync);
+/// Says whether to keep an object. It runs on the thread that has decoded the object, which then reuses the freed memory.
+pub(crate) type Keep<'a> = &'a (dyn Fn(&mut Decoded) -> bool + Sync);
+
+/// Turns records into objects.
+#[derive(Clone, Copy)]
+pub(crate) struct Reader<'a> {
+    pub(crate) schema: &'static SchemaDef,
+    /// The state that the new one will replace. Both [share](super::merge) what is equal.
+    pub(crate) base: Option<&'a Tables>,
+    pub(crate) keep: Keep<'a>,
+}
 
 pub(crate) struct Loaded<'a> {
-    schema: &'a SchemaDef,
+    reader: Reader<'a>,
     /// The objects of each kind.
     kinds: Vec<Vec<DynObject>>,
     /// For each kind, the residues with the positions of their objects.
     residues: Vec<Vec<(usize, Versioned)>>,
+    /// For each kind, what it has in common with the base.
+    overlaps: Vec<Overlap>,
     /// Has only the list of builds, and the counts of retired tables.
     rest: Tables,
     /// The records that the second section repeats. They are not decoded yet, because this release may lack the code for their format.
@@ -46,7 +56,8 @@ pub(super) struct BadRecord {
 
 /// A record of the first section.
 pub(super) enum Entry {
-    Object(DynObject, Option<Versioned>),
+    /// With the slot in which the base has the same record, if it does.
+    Object(DynObject, Option<Versioned>, Option<u32>),
     Repeated(Box<[u8]>),
     Retired(&'static str),
     Builds(Box<Builds>),
@@ -54,17 +65,24 @@ pub(super) enum Entry {
     Dropped,
 }
 
-impl Loaded<'static> {
+impl<'a> Loaded<'a> {
     /// Builds the tables of a state with this version.
     ///
     /// # Errors
     /// Like [`Tables::filled`].
     pub(crate) fn into_tables(
-        self,
+        mut self,
         version: Version,
-        uniqueness: Uniqueness,
+        mode: Indexing,
     ) -> Result<Tables, String> {
-        let mut tables = Tables::filled(self.schema.kinds(), &self.kinds, version, uniqueness)?;
+        let kinds = self.reader.schema.kinds();
+        let merged: Vec<_> = (0..kinds.len()).map(|it| self.take_merged(it)).collect();
+        let mut tables = Tables::filled(kinds, &self.kinds, version, mode)?;
+        for (ordinal, merged) in merged.iter().enumerate() {
+            merged
+                .as_ref()
+                .inspect(|it| tables.share_table(ordinal, it));
+        }
         for (objects, residues) in self.kinds.iter().zip(self.residues) {
             for (position, residue) in residues {
                 tables.attach(position, &objects[position], residue);
@@ -73,21 +91,37 @@ impl Loaded<'static> {
         (tables.builds, tables.retired) = (self.rest.builds, self.rest.retired);
         Ok(tables)
     }
-}
 
-impl<'a> Loaded<'a> {
-    pub(crate) fn new(schema: &'a SchemaDef) -> Self {
+    /// Returns the base with the objects of one kind in place of its own, if few differ. That kind is then empty here.
+    fn take_merged(&mut self, ordinal: usize) -> Option<Tables> {
+        let (objects, residues) = (&self.kinds[ordinal], &self.residues[ordinal]);
+        let entry = |position: usize| {
+            let at = residues.binary_search_by_key(&position, |(position, _)| *position);
+            (
+                &objects[position],
+                at.ok().map(|at| residues[at].1.1.clone()),
+            )
+        };
+        let merged =
+            self.overlaps[ordinal].merge(self.reader.base?, ordinal, objects.len(), &entry)?;
+        (self.kinds[ordinal], self.residues[ordinal]) = Default::default();
+        Some(merged)
+    }
+
+    pub(crate) fn new(reader: Reader<'a>) -> Self {
+        let kinds = reader.schema.kinds().len();
         Self {
-            schema,
-            kinds: vec![Vec::new(); schema.kinds().len()],
-            residues: vec![Vec::new(); schema.kinds().len()],
+            reader,
+            kinds: vec![Vec::new(); kinds],
+            residues: vec![Vec::new(); kinds],
+            overlaps: vec![Overlap::default(); kinds],
             rest: Tables::new(&[]),
             repeated: VecDeque::new(),
         }
     }
 
-    pub(crate) fn add_object(&mut self, object: DynObject, residue: Option<Residue>) {
-        self.add(Entry::with_residue(object, residue));
+    pub(crate) fn add_object(&mut self, decoded: Decoded) {
+        self.add(Entry::object(decoded, None));
     }
 
     /// Adds the records of a frame of the first section, and returns their number.
@@ -100,28 +134,24 @@ impl<'a> Loaded<'a> {
     }
 
     /// Reads a frame of the second section, and returns the number of its records.
-    pub(super) fn read_repeated(
-        &mut self,
-        mut frame: &[u8],
-        keep: Keep<'_>,
-    ) -> Result<u64, DecodeError> {
+    pub(super) fn read_repeated(&mut self, mut frame: &[u8]) -> Result<u64, DecodeError> {
         let mut count = 0;
         while !frame.is_empty() {
-            self.read_repetition(&mut frame, keep)?;
+            self.read_repetition(&mut frame)?;
             count += 1;
         }
         Ok(count)
     }
 
-    fn read_repetition(&mut self, records: &mut &[u8], keep: Keep<'_>) -> Result<(), DecodeError> {
+    fn read_repetition(&mut self, records: &mut &[u8]) -> Result<(), DecodeError> {
         let first = self.repeated.pop_front();
         let first = first.ok_or("its second section has too many objects")?;
-        let (older, _) = read_record(self.schema, &mut &*first)?;
-        let readable = match read_record(self.schema, records)? {
+        let (older, _) = read_record(self.reader.schema, &mut &*first)?;
+        let readable = match read_record(self.reader.schema, records)? {
             (Item::Object(newer), _) if newer.format > newer.kind.format => older,
             (newer, _) => newer,
         };
-        self.add(Entry::of(readable, keep)?);
+        self.add(self.reader.entry(readable, &mut Cursor::default())?);
         Ok(())
     }
 
@@ -131,8 +161,11 @@ impl<'a> Loaded<'a> {
 
     fn add(&mut self, entry: Entry) {
         match entry {
-            Entry::Object(object, residue) => {
+            Entry::Object(object, residue, slot) => {
                 let objects = &mut self.kinds[object.ordinal()];
+                if let Some(slot) = slot {
+                    self.overlaps[object.ordinal()].add(objects.len(), slot);
+                }
                 self.residues[object.ordinal()].extend(residue.map(|it| (objects.len(), it)));
                 objects.push(object);
             }
@@ -145,50 +178,60 @@ impl<'a> Loaded<'a> {
 }
 
 impl Entry {
-    fn of(item: Item<'_>, keep: Keep<'_>) -> Result<Self, DecodeError> {
-        match item {
-            Item::Object(record) => Self::of_object(record, keep),
-            Item::Retired(table) => Ok(Self::Retired(table)),
-            Item::Builds(builds) => Ok(Self::Builds(builds)),
-        }
-    }
-
-    fn of_object(record: Record<'_>, keep: Keep<'_>) -> Result<Self, DecodeError> {
-        let Decoded {
+    fn object(
+        Decoded {
             object, residue, ..
-        } = Decoded::read(record)?;
-        Ok(keep(object).map_or(Self::Dropped, |object| Self::with_residue(object, residue)))
-    }
-
-    fn with_residue(object: DynObject, residue: Option<Residue>) -> Self {
+        }: Decoded,
+        slot: Option<u32>,
+    ) -> Self {
         let residue = residue.map(|it| (object.meta().version, it));
-        Self::Object(object, residue)
+        Self::Object(object, residue, slot)
     }
 }
 
-/// Decodes a frame of the first section. It depends on no other frame.
-pub(super) fn decode_frame(
-    schema: &SchemaDef,
-    mut frame: &[u8],
-    keep: Keep<'_>,
-) -> Result<Vec<Entry>, DecodeError> {
-    let mut records = Vec::new();
-    while !frame.is_empty() {
-        let before = records.len() as u64;
-        // The position of a record does not help with a table that the program lacks.
-        let locate = |cause: DecodeError| -> DecodeError {
-            if cause.is::<UnknownTable>() {
-                return cause;
-            }
-            BadRecord { before, cause }.into()
-        };
-        let start = frame;
-        let (item, is_repeated) = read_record(schema, &mut frame).map_err(locate)?;
-        records.push(if is_repeated {
-            Entry::Repeated(start[..start.len() - frame.len()].into())
-        } else {
-            Entry::of(item, keep).map_err(locate)?
-        });
+impl<'a> Reader<'a> {
+    /// Returns a reader that keeps all objects, and has no base.
+    pub(crate) const fn new(schema: &'static SchemaDef) -> Self {
+        Self {
+            schema,
+            base: None,
+            keep: &|_| true,
+        }
     }
-    Ok(records)
+
+    /// Decodes a frame of the first section. It depends on no other frame.
+    pub(super) fn decode_frame(&self, mut frame: &[u8]) -> Result<Vec<Entry>, DecodeError> {
+        let (mut records, mut cursor) = (Vec::new(), Cursor::default());
+        while !frame.is_empty() {
+            let before = records.len() as u64;
+            // The position of a record does not help with a table that the program lacks.
+            let locate = |cause: DecodeError| -> DecodeError {
+                if cause.is::<UnknownTable>() {
+                    return cause;
+                }
+                BadRecord { before, cause }.into()
+            };
+            let start = frame;
+            let (item, is_repeated) = read_record(self.schema, &mut frame).map_err(locate)?;
+            records.push(if is_repeated {
+                Entry::Repeated(start[..start.len() - frame.len()].into())
+            } else {
+                self.entry(item, &mut cursor).map_err(locate)?
+            });
+        }
+        Ok(records)
+    }
+
+    fn entry(&self, item: Item<'_>, cursor: &mut Cursor<'a>) -> Result<Entry, DecodeError> {
+        let (mut decoded, slot) = match (item, self.base) {
+            (Item::Object(record), Some(base)) => cursor.read(base, record)?,
+            (Item::Object(record), None) => (Decoded::read(record)?, None),
+            (Item::Retired(table), _) => return Ok(Entry::Retired(table)),
+            (Item::Builds(builds), _) => return Ok(Entry::Builds(builds)),
+        };
+        if !(self.keep)(&mut decoded) {
+            return Ok(Entry::Dropped);
+        }
+        Ok(Entry::object(decoded, slot))
+    }
 }

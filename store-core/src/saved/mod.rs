@@ -9,6 +9,7 @@
 pub(crate) mod check;
 pub(crate) mod digest;
 pub(crate) mod loaded;
+mod merge;
 pub(crate) mod progress;
 
 use std::io::{self, BufRead as _, Read, Write};
@@ -18,11 +19,10 @@ use proposer::internal::ahead::Ahead;
 use proposer::internal::saved_header;
 use proposer::{DecodeError, LogPosition, RestoreError, Version};
 
-use crate::saved::loaded::{BadRecord, Keep, Loaded, decode_frame};
+use crate::saved::loaded::{BadRecord, Loaded, Reader};
 use crate::saved::progress::{Progress, Tell};
-use crate::schema::def::SchemaDef;
 use crate::schema::dyn_object::DynObject;
-use crate::schema::kind_def::Uniqueness;
+use crate::schema::kind_def::Indexing;
 use crate::schema::read_back;
 use crate::view::snapshot::Root;
 
@@ -106,29 +106,28 @@ fn write_frame(body: &[u8], out: &mut dyn Write) -> io::Result<()> {
 /// # Errors
 /// If it is damaged, or this program cannot read it.
 pub(crate) fn load(
-    schema: &'static SchemaDef,
+    reader: Reader<'_>,
     from: &mut dyn Read,
-    keep: Keep<'_>,
-    uniqueness: Uniqueness,
+    mode: Indexing,
 ) -> Result<Root, RestoreError> {
     let mut from = CountingReader { from, offset: 0 };
     let position = read_header(&mut from)?;
-    let mut loaded = Loaded::new(schema);
+    let mut loaded = Loaded::new(reader);
     read_section(
         &mut from,
-        &|frame| decode_frame(schema, frame, keep),
+        &|frame| reader.decode_frame(frame),
         &mut |records| Ok(loaded.add_frame(records)),
     )?;
     if loaded.awaits_repetitions() {
         let start = from.offset;
         // Each record depends on one of the first section, so this thread decodes them.
-        let add = &mut |frame: Vec<u8>| loaded.read_repeated(&frame, keep);
+        let add = &mut |frame: Vec<u8>| loaded.read_repeated(&frame);
         read_section(&mut from, &|frame| Ok(frame.to_vec()), add)?;
         if loaded.awaits_repetitions() {
             return Err(damaged(start, "its second section lacks objects"));
         }
     }
-    let tables = loaded.into_tables(position.version, uniqueness);
+    let tables = loaded.into_tables(position.version, mode);
     let tables = tables.map_err(RestoreError::Object)?;
     Ok(Root { position, tables })
 }

@@ -65,7 +65,11 @@ impl Changes {
 
     /// Notes and returns the size of the objects that the changes remove.
     pub(crate) fn measure_removed(&mut self) -> Growth {
-        let removed = Growth::removed(self);
+        self.note_removed(Growth::removed(self))
+    }
+
+    /// Like [`Changes::measure_removed`], if that size is known.
+    pub(crate) fn note_removed(&mut self, removed: Growth) -> Growth {
         self.removed_len = removed.len();
         removed
     }

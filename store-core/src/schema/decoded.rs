@@ -63,7 +63,7 @@ impl Decoded {
     }
 
     /// Returns the size of the object's own encoding, and counts it if necessary.
-    pub(super) fn own_len(&mut self) -> usize {
+    pub(crate) fn own_len(&mut self) -> usize {
         *self.own_len.get_or_insert_with(|| self.object.body_len())
     }
 

@@ -19,7 +19,8 @@ impl Tables {
     pub(crate) fn difference_in_records(&self, after: &Self) -> Vec<Event> {
         self.difference_by(after, &|old, new| {
             let (first, second) = (self.residue_of(old), after.residue_of(new));
-            if first.is_none() && second.is_none() {
+            let is_shared = first.zip(second).is_some_and(|(one, other)| one.is(other));
+            if is_shared || (first.is_none() && second.is_none()) {
                 return old.is_equal_to(new);
             }
             let is_same = Record::stored(old, first, |one| {
@@ -33,8 +34,12 @@ impl Tables {
 
     fn difference_by(&self, after: &Self, is_same: IsSame<'_>) -> Vec<Event> {
         let mut changes = Vec::new();
-        for (before, after) in self.iter().zip(after.iter()) {
-            difference(before, after, is_same, &mut changes);
+        for (ordinal, tables) in self.iter().zip(after.iter()).enumerate() {
+            let has_residues = self.has_residues(ordinal) || after.has_residues(ordinal);
+            // A merged table has most objects in the slots of its base, so they need not even be loaded.
+            let is_untouched =
+                |slot| !has_residues && tables.0.address(slot) == tables.1.address(slot);
+            difference(tables, &is_untouched, is_same, &mut changes);
         }
         changes
     }
@@ -46,8 +51,8 @@ impl Tables {
 /// applied in order even if two objects swap their keys. Objects are compared by their encodings, so an object with a `HashMap` may get an
 /// update that changes nothing.
 fn difference(
-    before: &dyn AnyTable,
-    after: &dyn AnyTable,
+    (before, after): (&dyn AnyTable, &dyn AnyTable),
+    is_untouched: &dyn Fn(u32) -> bool,
     is_same: IsSame<'_>,
     events: &mut Vec<Event>,
 ) {
@@ -57,7 +62,7 @@ fn difference(
         return;
     }
     let (mut updated, mut created, mut common) = (Vec::new(), Vec::new(), 0);
-    after.scan(Share::ALL, &mut |_, new| {
+    let untouched = visit_touched(after, is_untouched, &mut |new| {
         let Some(old) = before.with_key_of(&new) else {
             return created.push(Event::Created(new));
         };
@@ -73,8 +78,8 @@ fn difference(
             updated.push(Event::Updated { old, new });
         }
     });
-    if common < before.len() {
-        before.scan(Share::ALL, &mut |_, old| {
+    if common + untouched < before.len() {
+        visit_touched(before, is_untouched, &mut |old| {
             if after.slot_of(&old).is_none() {
                 events.push(Event::Deleted(old));
             }
@@ -82,4 +87,20 @@ fn difference(
     }
     events.append(&mut updated);
     events.append(&mut created);
+}
+
+/// Visits the objects in key order, except for the untouched ones. Returns the number of those.
+fn visit_touched(
+    table: &dyn AnyTable,
+    is_untouched: &dyn Fn(u32) -> bool,
+    visit: &mut dyn FnMut(DynObject),
+) -> usize {
+    let (view, mut touched, mut untouched) = (table.view(), Vec::new(), 0);
+    view.for_each_batch(Share::ALL, &mut |slots| {
+        touched.extend(slots.iter().filter(|slot| !is_untouched(**slot)));
+        untouched += slots.len() - touched.len();
+        view.prefetch(&touched);
+        touched.drain(..).for_each(|slot| visit(table.object(slot)));
+    });
+    untouched
 }

@@ -44,7 +44,7 @@ impl DynObject {
     }
 
     #[inline]
-    pub(super) fn with<O: Object>(of: &'static ObjectType, object: Arc<O>) -> Self {
+    pub(crate) fn with<O: Object>(of: &'static ObjectType, object: Arc<O>) -> Self {
         Self(AnyArc::new(&of.0, object))
     }
 
@@ -94,7 +94,7 @@ impl DynObject {
     /// Returns an object that nothing else holds.
     pub(super) fn unshared<O: Object>(&mut self) -> &mut O {
         let object = self.0.downcast_mut().expect(OF_ITS_KIND);
-        Arc::get_mut(object).expect("the object was just decoded")
+        Arc::get_mut(object).expect("nothing else holds the object")
     }
 
     pub(crate) fn erased(&self) -> &dyn Erased {
@@ -161,8 +161,13 @@ impl DynObject {
     pub(crate) fn with_meta(&self, meta: Meta) -> Result<Self, DecodeError> {
         let kind = self.kind();
         let mut copy = kind.decode(kind.format, &self.encoded())?;
-        (kind.set_meta)(&mut copy, meta);
+        copy.set_meta(meta);
         Ok(copy)
+    }
+
+    /// Changes the version and the times of an object that nothing else holds.
+    pub(crate) fn set_meta(&mut self, meta: Meta) {
+        (self.kind().set_meta)(self, meta);
     }
 
     /// Returns its [tombstone](Object::tombstone).

@@ -60,8 +60,9 @@ pub struct KindDef {
     pub(super) references: fn() -> Vec<Reference>,
     /// Returns the declared indexes.
     pub(crate) catalog: fn() -> &'static (dyn Catalog + Sync),
+    pub(crate) object_type: fn() -> &'static ObjectType,
     pub(super) new_table: fn() -> SharedTable,
-    pub(super) fill_table: fn(&[DynObject], Uniqueness) -> Result<SharedTable, CreateError>,
+    pub(super) fill_table: fn(&[DynObject], Indexing) -> Result<SharedTable, CreateError>,
 
     pub(super) erased: fn(&DynObject) -> &dyn crate::object::erased::Erased,
     pub(super) holders: fn(&DynObject) -> usize,
@@ -75,11 +76,15 @@ pub struct KindDef {
     decode: fn(u32, &[u8]) -> Result<DynObject, DecodeError>,
 }
 
-/// What the unique indexes of a new table do with duplicates.
+/// The indexes that a new table gets.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Uniqueness {
+pub(crate) enum Indexing {
+    /// The declared ones.
     Enforced,
+    /// The same, but the unique ones accept duplicates.
     Relaxed,
+    /// None, until [`Tables::build_indexes`].
+    Deferred,
 }
 
 /// A kind, with what a [`DynObject`] needs to hold its objects. [`schema!`](crate::schema!) makes one for each table.
@@ -114,6 +119,7 @@ impl ObjectType {
             check_indexes: || O::table().check(),
             references: References::<O>::declared,
             catalog: || O::table(),
+            object_type: O::object_type,
             new_table: || share(Table::with(O::table().clone()), O::object_type()),
             fill_table: fill_table::<S, O>,
             erased: |object| &**object.typed::<O>(),
@@ -216,11 +222,12 @@ impl fmt::Debug for KindDef {
 
 fn fill_table<S: Schema, O: Kind<S>>(
     objects: &[DynObject],
-    uniqueness: Uniqueness,
+    mode: Indexing,
 ) -> Result<SharedTable, CreateError> {
-    let def = match uniqueness {
-        Uniqueness::Enforced => O::table().clone(),
-        Uniqueness::Relaxed => O::table().relaxed(),
+    let def = match mode {
+        Indexing::Enforced => O::table().clone(),
+        Indexing::Relaxed => O::table().relaxed(),
+        Indexing::Deferred => TableDef::without_indexes(),
     };
     let table = Table::fill(def, objects.len(), &|at| objects[at].typed())?;
     Ok(share(table, O::object_type()))

@@ -1,6 +1,7 @@
 //! All tables of a schema: what a snapshot sees and a transaction changes.
 
 mod any_table;
+mod indexes;
 mod records;
 
 use std::any::Any;
@@ -21,7 +22,7 @@ use crate::schema::builds::Builds;
 use crate::schema::deletion_plan::DeletionPlan;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::kind::Kind;
-use crate::schema::kind_def::{KindDef, ObjectType, Uniqueness};
+use crate::schema::kind_def::{Indexing, KindDef, ObjectType};
 use crate::schema::residues::Residues;
 use crate::schema::row::{ObjectId, Row};
 use crate::schema::shared_list::SharedList;
@@ -102,7 +103,7 @@ impl Tables {
 
     /// Builds tables from the objects of a version. `objects` has one list per kind, in the order of the kinds.
     ///
-    /// With [`Uniqueness::Relaxed`], only a table with a conflict gets relaxed indexes.
+    /// With [`Indexing::Relaxed`], only a table with a conflict gets relaxed indexes.
     ///
     /// # Errors
     /// If two objects of a table conflict, a key is too long, or an index function panics.
@@ -110,15 +111,16 @@ impl Tables {
         kinds: Kinds,
         objects: &[Vec<DynObject>],
         version: Version,
-        uniqueness: Uniqueness,
+        mode: Indexing,
     ) -> Result<Self, String> {
         let mut list = Vec::new();
         for (kind, objects) in kinds.iter().zip(objects) {
             let fill = &mut || {
-                let mut table = (kind.fill_table)(objects, Uniqueness::Enforced);
-                if table.is_err() && uniqueness == Uniqueness::Relaxed {
-                    table = (kind.fill_table)(objects, uniqueness);
-                }
+                let fill = |mode| (kind.fill_table)(objects, mode);
+                let table = match mode {
+                    Indexing::Relaxed => fill(Indexing::Enforced).or_else(|_| fill(mode)),
+                    Indexing::Enforced | Indexing::Deferred => fill(mode),
+                };
                 table.map_err(|error| unfilled(error, objects))
             };
             list.push(indexing(kind.table(), version, fill)?);
@@ -209,44 +211,11 @@ impl Tables {
         others + written.map_or(0, |ordinal| self.any(ordinal).len())
     }
 
-    /// Returns the equal object of these tables if there is one, so that two states share it. Otherwise returns the argument.
-    pub(crate) fn deduplicate(&self, object: DynObject) -> DynObject {
-        let stored = self.any(object.ordinal()).with_key_of(&object);
-        stored
-            .filter(|stored| stored.is_equal_to(&object))
-            .unwrap_or(object)
-    }
-
-    /// Makes all relaxed indexes unique again.
-    ///
-    /// # Errors
-    /// If two objects still have the same key.
-    pub(crate) fn enforce_unique(&mut self) -> Result<(), String> {
-        for ordinal in 0..self.kinds.len() {
-            if !self.any(ordinal).has_relaxed_index() {
-                continue;
-            }
-            self.any_mut(ordinal).enforce_unique().map_err(|error| {
-                format!(
-                    "{error}; the log has two objects with this key. Open it with the program that wrote them, and change or delete \
-                     one, or do not declare the index as unique"
-                )
-            })?;
-        }
-        Ok(())
-    }
-
-    /// Adds the indexes that other tables have gained at run time.
-    pub(crate) fn adopt_indexes(&mut self, from: &Self) -> Result<(), String> {
-        for (ordinal, from) in from.iter().enumerate() {
-            // Writing would drop the cached digest.
-            if self.any(ordinal).has_indexes_of(from) {
-                continue;
-            }
-            let adopted = self.any_mut(ordinal).adopt_indexes(from);
-            adopted.map_err(|error| error.to_string())?;
-        }
-        Ok(())
+    /// Replaces a table by that of another state.
+    pub(crate) fn share_table(&mut self, ordinal: usize, from: &Self) {
+        // It counts the objects of the other tables.
+        self.cached_mut(ordinal);
+        *self.list.get_mut(ordinal) = Arc::clone(from.list.get(ordinal));
     }
 
     /// Returns the digest of a table. Calls `compute` if it is not cached.

@@ -7,8 +7,7 @@ use crate::object::index::Index;
 use crate::object::key::Key;
 use crate::schema::Schema;
 use crate::schema::kind::Kind;
-use crate::store::{Core, Store};
-use crate::wait::sync::lock;
+use crate::store::Store;
 
 /// # Indexes and memory
 impl<S: Schema> Store<S> {
@@ -66,6 +65,8 @@ impl<S: Schema> Store<S> {
 
     /// Encodes the deleted and replaced objects in the history up to a version, which frees them. Includes [`Store::collect`].
     ///
+    /// The store does that by itself for [large objects](crate::StoreOptions::history_bytes_max). Call it to shrink an idle store further.
+    ///
     /// Watches that resume receive the same events as before, but have to decode them. A server can call this every few seconds, with the
     /// version that it had at the previous call.
     ///
@@ -76,21 +77,6 @@ impl<S: Schema> Store<S> {
     /// # Blocking
     /// Encodes on this thread. Writers do not wait for that.
     pub fn pack_history(&self, through: Version) {
-        self.core.pack_history(through);
-    }
-}
-
-impl Core {
-    fn pack_history(&self, through: Version) {
-        let mut packer = lock(&self.shared.packer);
-        loop {
-            let Some(changes) = self.shared.pipeline().history.next_to_pack(through) else {
-                break;
-            };
-            let entry = packer.pack(&changes);
-            self.shared.pipeline().history.replace(&changes, entry);
-        }
-        self.shared.collect();
-        packer.encode_removed();
+        self.core.shared.pack_history(through);
     }
 }

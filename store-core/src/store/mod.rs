@@ -9,6 +9,8 @@ pub(crate) mod read;
 
 mod write;
 
+mod modify;
+
 #[cfg(feature = "stream")]
 pub(crate) mod follow;
 
@@ -45,6 +47,7 @@ pub(crate) mod rewrite;
 
 mod listing;
 
+mod old_objects;
 pub(crate) mod replay;
 pub(crate) mod restore_error;
 
@@ -77,6 +80,7 @@ use crate::schema::Schema;
 /// | open a store on a log | [`new`](Self::new) | [`with_options`](Self::with_options) |
 /// | read | [`view`](Self::view) | [`view_latest`](Self::view_latest) for a linearizable read in a cluster |
 /// | write | [`update`](Self::update), [`update_async`](Self::update_async) | [`submit`](Self::submit) to wait for the commit later |
+/// | change one object | [`modify`](Self::modify), [`modify_async`](Self::modify_async) | [`try_modify`](Self::try_modify) if the change can fail |
 /// | watch | [`follow`](#method.follow) | [`watch`](Self::watch), [`view_and_watch`](Self::view_and_watch) or [`watch_from`](Self::watch_from) to handle gaps yourself |
 /// | take a backup | [`backup`](Self::backup) | [`save`](Self::save) to feed a read replica |
 /// | restore into a running store | [`restore`](Self::restore) | [`restore_encrypted`](Self::restore_encrypted) for another key, [`restore_objects`](Self::restore_objects) for foreign data |

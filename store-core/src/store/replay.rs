@@ -3,23 +3,25 @@
 //!
 //! Invariant: the watcher has been given everything up to `from`, and nothing after it.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
+use std::mem;
 use std::sync::Arc;
 
 use proposer::{Change, HistoryError, Version};
 
 use crate::commit::history::{After, Past};
 use crate::schema::changes::Changes;
-use crate::schema::dyn_object::DynObject;
-use crate::schema::event::Event;
 use crate::schema::logged::Content;
 use crate::store::Core;
+use crate::store::old_objects::{OldObjects, is_incomplete};
 use crate::wait::position::Position;
 use crate::watch::any_subscription::{AnyBatch, Part};
 use crate::watch::any_watch::{AnyWatch, CannotTell};
 
 /// Size of each part in bytes: an eighth of a journal's log file. Reading a part scans its file from the beginning.
 const PART_BYTES: usize = 4 << 20;
+/// Size of the first part, for which the watcher waits.
+const FIRST_PART_BYTES: usize = 256 << 10;
 /// Size of a part from memory, if the store limits the watch. A receiver that stalls keeps its part alive.
 const LIMITED_PART_BYTES: usize = 64 << 10;
 
@@ -41,7 +43,9 @@ pub(crate) struct Replay {
     reach: Reach,
     /// The last transaction that the watch's predicate has checked.
     last_checked: Version,
-    /// The objects at `from`. Created when the log returns an update without its old object.
+    /// Size of the next part from the log.
+    part_bytes: usize,
+    /// The objects at `from`. They are read when the watch first needs one.
     old_objects: Option<OldObjects>,
 }
 
@@ -52,6 +56,7 @@ impl Replay {
             from,
             reach,
             last_checked: from.version,
+            part_bytes: FIRST_PART_BYTES,
             old_objects: None,
         }
     }
@@ -134,42 +139,46 @@ impl Replay {
         Ok(Part { batches, live })
     }
 
-    /// Reads the next part from the log. Adds old objects if earlier entries contain them.
+    /// Reads the next part from the log. Adds the old objects that the watch needs, if earlier entries contain them.
     ///
     /// Leaves out a deletion if the log has only the object's tombstone, and the watch does not want that key.
-    fn read(&mut self, store: &Core, through: Version) -> Result<Vec<Past>, HistoryError> {
+    fn read(&mut self, store: &Core, oldest_in_memory: Version) -> Result<Vec<Past>, HistoryError> {
         let after = self.from.version;
-        let changes = read_part(store, after, through);
-        let changes = changes.map_err(|error| self.completed(error, through))?;
+        self.old_objects.take_if(|it| it.through <= after);
+        let through = self
+            .old_objects
+            .as_ref()
+            .map_or(oldest_in_memory, |it| it.through);
+        let changes = read_part(
+            store,
+            after,
+            through,
+            mem::replace(&mut self.part_bytes, PART_BYTES),
+        );
+        let changes = changes.map_err(|error| self.completed(error, oldest_in_memory))?;
         if changes.is_empty() {
             let what = format!("it has no entries between versions {after} and {through}");
             return Err(HistoryError::Failed(what));
         }
+        let watch = &self.watch;
         let mut events = changes.iter().flat_map(|change| change.payload.iter());
         if self.old_objects.is_none()
-            && events.any(|event| {
-                matches!(event, Event::Updated { old: None, .. }) || is_tombstone(event)
-            })
+            && events.any(|it| is_incomplete(it) && watch.needs_old_object(it))
         {
-            self.old_objects = Some(OldObjects::at(after, store));
+            let read = |after, through| read_part(store, after, through, PART_BYTES);
+            self.old_objects = Some(OldObjects::for_range(
+                watch, after, &changes, through, &read,
+            ));
         }
-        let past = |change: Change<Changes>| {
-            let at = Position {
-                epoch: change.epoch,
-                version: change.version,
-            };
-            let events = match &mut self.old_objects {
-                None => change.payload.shared(),
-                Some(old_objects) => change
-                    .payload
-                    .iter()
-                    .filter_map(|event| match old_objects.complete(event) {
-                        None if self.watch.may_want_tombstone(event) => Some(Err(change.version)),
-                        complete => complete.map(Ok),
-                    })
-                    .collect::<Result<_, _>>()?,
-            };
-            Ok((at, events))
+        let mut none = OldObjects::default();
+        let old_objects = self.old_objects.as_mut().unwrap_or(&mut none);
+        let past = |Change {
+                        version,
+                        epoch,
+                        payload,
+                    }: Change<Changes>| {
+            let events = old_objects.complete(watch, &payload).ok_or(version)?;
+            Ok((Position { epoch, version }, events))
         };
         let past: Result<_, Version> = changes.into_iter().map(past).collect();
         past.map_err(|deleted| gone_before(self.from, deleted, store))
@@ -207,6 +216,7 @@ fn read_part(
     store: &Core,
     after: Version,
     through: Version,
+    bytes_max: usize,
 ) -> Result<Vec<Change<Changes>>, HistoryError> {
     let (shared, state) = (&store.shared, store.shared.snapshot());
     let decode = |change: Change| {
@@ -230,72 +240,6 @@ fn read_part(
             payload: content.changes,
         })
     };
-    let part = store.proposer.history(after, through, PART_BYTES)?;
+    let part = store.proposer.history(after, through, bytes_max)?;
     part.into_iter().map(decode).collect()
-}
-
-/// Whether an event only has the tombstone of a deleted object.
-fn is_tombstone(event: &Event) -> bool {
-    matches!(event, Event::Deleted(object) if object.is_tombstone())
-}
-
-/// The kind and the key of an object.
-type ObjectId = (usize, Vec<u8>);
-
-/// The objects at some version, as far as the log contains them.
-struct OldObjects(HashMap<ObjectId, DynObject>);
-
-impl OldObjects {
-    /// Reads the objects at a version from the log, which may not contain all of them.
-    fn at(version: Version, store: &Core) -> Self {
-        let mut old_objects = Self(HashMap::new());
-        let mut reached = Version::ZERO;
-        while reached < version {
-            match read_part(store, reached, version) {
-                Ok(changes) if !changes.is_empty() => {
-                    for change in changes {
-                        for event in change.payload.iter() {
-                            old_objects.apply(event);
-                        }
-                        reached = change.version;
-                    }
-                }
-                gone => {
-                    // The missing entries may have changed the objects found so far.
-                    old_objects.0.clear();
-                    match gone {
-                        Err(HistoryError::Compacted { oldest, .. }) if oldest > reached => {
-                            reached = oldest;
-                        }
-                        _ => break,
-                    }
-                }
-            }
-        }
-        old_objects
-    }
-
-    /// Applies an event, and returns it with its old object, if known. Returns `None` if the event only has the tombstone of an
-    /// unknown object.
-    fn complete(&mut self, event: &Event) -> Option<Event> {
-        let old = self.apply(event);
-        Some(match event {
-            Event::Updated { old: None, new } => Event::Updated {
-                old,
-                new: new.clone(),
-            },
-            Event::Deleted(_) if is_tombstone(event) => Event::Deleted(old?),
-            other => other.clone(),
-        })
-    }
-
-    /// Applies an event, and returns the old object, if known.
-    fn apply(&mut self, event: &Event) -> Option<DynObject> {
-        let object = event.object();
-        let id: ObjectId = (object.ordinal(), object.key());
-        match event {
-            Event::Created(_) | Event::Updated { .. } => self.0.insert(id, object.clone()),
-            Event::Deleted(_) => self.0.remove(&id),
-        }
-    }
 }

@@ -11,10 +11,12 @@ use crate::commit::quota::Intake;
 use crate::commit::write::WriteTx;
 use crate::object::error::TransactionError;
 use crate::saved::check::read_backup;
+use crate::saved::loaded::Reader;
 use crate::saved::too_large;
 use crate::schema::Schema;
+use crate::schema::decoded::Decoded;
 use crate::schema::dyn_object::DynObject;
-use crate::schema::kind_def::Uniqueness;
+use crate::schema::kind_def::Indexing;
 use crate::schema::logged::Logged;
 use crate::schema::read_back::settled;
 use crate::schema::records::Records;
@@ -153,7 +155,7 @@ impl Core {
                 settled(object).map_err(|error| RestoreError::Object(error.to_string()))?;
             kinds[object.ordinal()].push(object);
         }
-        let tables = Tables::filled(schema.kinds(), &kinds, version, Uniqueness::Enforced);
+        let tables = Tables::filled(schema.kinds(), &kinds, version, Indexing::Enforced);
         let tables = tables.map_err(RestoreError::Object)?;
         let origin = LogPosition {
             version,
@@ -206,12 +208,18 @@ impl Core {
         let intake = usage.and_then(Intake::new).map(Mutex::new);
         let view = self.shared.snapshot();
         let current = view.tables();
-        let keep = |object| {
-            let object = current.deduplicate(object);
-            let is_needed = intake.as_ref().is_none_or(|it| lock(it).admits(&object));
-            is_needed.then_some(object)
+        let keep = &|decoded: &mut Decoded| {
+            intake.as_ref().is_none_or(|intake| {
+                let len = decoded.own_len();
+                lock(intake).admits(&decoded.object, len)
+            })
         };
-        let (mut saved, _) = read_backup(self.shared.schema, from, key.as_ref(), &keep)?;
+        let reader = Reader {
+            base: Some(current),
+            keep,
+            ..Reader::new(self.shared.schema)
+        };
+        let (mut saved, _) = read_backup(reader, from, key.as_ref())?;
         if let Some(reason) = intake.and_then(|it| lock(&it).refusal()) {
             return Err(TransactionError::Aborted(reason).into());
         }

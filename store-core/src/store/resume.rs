@@ -41,8 +41,8 @@ impl<S: Schema> Store<S> {
     /// [`Store::position_of`].
     ///
     /// Recent events come from memory. Older ones come from the log, which is read in parts: the first part here, the others as the
-    /// watcher consumes them. The log does not store the old object of an update. It is taken from earlier log entries, and is `None`
-    /// if the object was last written before the log begins.
+    /// watcher consumes them. The log does not store the old object of an update. For a watch of a table or of primary keys, it is `None`, unless
+    /// you add [`Watch::with_old_objects`]. Other watches take it from earlier log entries, if the object was last written within the log.
     ///
     /// The store never guesses whether such an update matches. It can tell for a watch of a whole table, for a query on the primary key,
     /// and if the new object matches. Otherwise, the history before that update counts as gone for this watch.

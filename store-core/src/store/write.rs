@@ -35,7 +35,7 @@ impl<S: Schema> Store<S> {
     ///
     /// Every outcome is linearizable, also if the closure changes nothing or returns an error. In a cluster, such a transaction waits for
     /// one round of messages on the leader, and fails with [`NotLeader`](crate::AbortReason::NotLeader) on other members. To write from
-    /// any member, send a command of `store-service`.
+    /// any member, send a command of `store-service`. To change only one object, prefer [`Store::modify`].
     ///
     /// # Errors
     /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.

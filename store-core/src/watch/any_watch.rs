@@ -27,6 +27,7 @@ pub(crate) struct AnyWatch {
     pub(super) capacity: Option<usize>,
     pub(crate) is_limited_in_bytes: bool,
     pub(crate) takes_merged: bool,
+    pub(super) wants_old_objects: bool,
 }
 
 impl AnyWatch {
@@ -44,9 +45,10 @@ impl AnyWatch {
         let mut selection = Selection::NOTHING;
         let mut accepts = Vec::new();
         let (mut bookmarks_every, mut capacity, mut is_limited_in_bytes) = (None, None, true);
-        let mut takes_merged = true;
+        let (mut takes_merged, mut wants_old_objects) = (true, false);
         for watch in watches {
             takes_merged &= watch.takes_merged;
+            wants_old_objects |= watch.wants_old_objects;
             is_limited_in_bytes &= watch.is_limited_in_bytes;
             bookmarks_every = bookmarks_every
                 .into_iter()
@@ -65,6 +67,7 @@ impl AnyWatch {
             capacity,
             is_limited_in_bytes,
             takes_merged,
+            wants_old_objects,
             ..Self::of(selection, Some(Arc::new(accept)))
         }
     }
@@ -83,6 +86,7 @@ impl AnyWatch {
             capacity: None,
             is_limited_in_bytes: true,
             takes_merged: false,
+            wants_old_objects: false,
         }
     }
 
@@ -99,9 +103,14 @@ impl AnyWatch {
         events.iter().filter_map(select).collect()
     }
 
-    /// Whether the watch may want the deletion of an object of which only the tombstone is known.
-    pub(crate) fn may_want_tombstone(&self, deletion: &Event) -> bool {
-        ask(self.accept.as_deref(), deletion, Known::Key) != Match::No
+    /// Whether the watch needs the object that a change removes. The answer depends only on the change's action and its primary key.
+    pub(crate) fn needs_old_object(&self, event: &Event) -> bool {
+        let by_key = || ask(self.accept.as_deref(), event, Known::Key);
+        match event {
+            Event::Created(_) => false,
+            Event::Updated { .. } if !self.wants_old_objects => by_key() == Match::Unknown,
+            Event::Updated { .. } | Event::Deleted(_) => by_key() != Match::No,
+        }
     }
 
     /// Whether the watch has bookmarks.

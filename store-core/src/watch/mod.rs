@@ -161,6 +161,16 @@ impl<S: Schema> Watch<S> {
         self
     }
 
+    /// Asks for the old objects of the updates that come from the log, as far as the log has them. Then the watch first decodes the whole
+    /// log, which takes about as long as a start.
+    ///
+    /// By default, only a watch that needs them to select its events does that. Changes from memory always have their old objects.
+    #[must_use]
+    pub const fn with_old_objects(mut self) -> Self {
+        self.any.wants_old_objects = true;
+        self
+    }
+
     /// Sets the size of the watcher's buffer, in transactions. The minimum is 1. Default: 1 024.
     ///
     /// The watch is then exempt from the [limit in bytes](crate::Store::set_unread_bytes_max), so its buffer can keep any amount of memory.

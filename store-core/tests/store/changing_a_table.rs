@@ -421,7 +421,6 @@ fn indexes() {
     assert_eq!(store.view().count(BY_WORKER.eq("ant")), 1);
     drop(store);
     write(dir.path(), &none("a".repeat(KEY_BYTES_MAX)));
-    write(dir.path(), &none(ant()));
     let error = open::<indexed::Program>(dir.path())
         .unwrap_err()
         .to_string();
@@ -429,6 +428,9 @@ fn indexes() {
         error.contains("a key of job is too long; index worker"),
         "{error}"
     );
+    // Only the last state counts, so the correction needs no compaction.
+    write(dir.path(), &none(ant()));
+    open::<indexed::Program>(dir.path()).unwrap();
 }
 
 /// These errors named only the table.

@@ -160,6 +160,31 @@ fn a_journal_and_a_quota_only_measure_the_old_object() {
     assert_eq!(open().stats().state_bytes, size);
 }
 
+#[test]
+fn a_restore_decodes_only_the_records_that_differ() {
+    let store = Store::<Tables>::new(Loopback::new()).unwrap();
+    let write = |ids: std::ops::Range<u64>, text: &str| {
+        let object = |id| Plain {
+            id,
+            text: Counted(text.to_owned()),
+            ..Plain::default()
+        };
+        let write = |tx: &mut WriteTx<'_, Tables>| {
+            ids.clone()
+                .try_for_each(|id| tx.upsert(object(id)).map(drop))
+        };
+        store.update(write).unwrap();
+    };
+    let mut backup = Vec::new();
+    write(0..200, "saved");
+    store.save(&mut backup).unwrap();
+    write(100..102, "changed");
+    let before = DECODED.get();
+    store.restore(&*backup).unwrap();
+    let decoded = DECODED.get() - before;
+    assert!((2..10).contains(&decoded), "{decoded}");
+}
+
 /// The encoding shows whether the object reproduces its record.
 #[test]
 fn a_replay_decodes_and_encodes_each_object_once() {

@@ -71,6 +71,37 @@ fn packed_transactions_are_evicted_and_followed_by_live_ones() {
     assert_matches!(past(&store, 290), Err(HistoryError::Compacted { .. }));
 }
 
+/// The limit counts encoded bytes, and a struct may take ten times as many.
+#[test]
+fn the_older_large_objects_are_packed_without_a_call() {
+    let log = Loopback::with(LoopbackOptions {
+        history_entries_max: 0,
+        ..LoopbackOptions::default()
+    });
+    let options = StoreOptions {
+        history_bytes_max: 1 << 20,
+        ..StoreOptions::default()
+    };
+    let store = Store::<Runner>::with_options(log, options).unwrap();
+    store.set_quota(Some(u64::MAX));
+    let mut watch = store.watch(Watch::everything());
+    let (mut written, mut expected) = (Vec::new(), Vec::new());
+    for round in 0..200 {
+        let mut job = job("a");
+        job.tags.push(format!("{round:2000}"));
+        let stored = store.update(|tx| tx.upsert(job.clone())).unwrap().value;
+        written.push(Arc::downgrade(&stored));
+        let batch = watch.recv().unwrap();
+        expected.push(format!("{} {:?}", batch.version(), batch.events()));
+    }
+    let alive = written.iter().filter(|it| it.strong_count() > 0).count();
+    assert!(
+        alive <= 70,
+        "{alive} objects of 2 kB are in an eighth of 1 MiB"
+    );
+    assert_eq!(past(&store, 0).unwrap(), expected);
+}
+
 /// It stored each object twice, also those that the state or a snapshot still had.
 #[test]
 fn an_object_is_encoded_once_and_only_if_that_frees_it() {

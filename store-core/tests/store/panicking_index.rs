@@ -34,7 +34,7 @@ schema! { struct New { Task } }
 #[test]
 fn the_start_fails_with_the_table_and_the_version() {
     // In the log, in a small checkpoint, and in one that several threads index.
-    for (has_checkpoint, more, version) in [(false, 0, 3), (true, 0, 5), (true, 50_000, 55)] {
+    for (has_checkpoint, more, version) in [(false, 0, 5), (true, 0, 5), (true, 50_000, 55)] {
         let dir = tempfile::tempdir().unwrap();
         let log = Arc::new(Journal::open_or_create(&dir, JournalOptions::default()).unwrap());
         let old = Store::<Old>::new(Arc::clone(&log)).unwrap();

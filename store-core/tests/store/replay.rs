@@ -137,6 +137,25 @@ fn expected(after: u64, through: u64) -> Vec<(u64, Option<i64>, i64)> {
         .collect()
 }
 
+fn with_old_objects() -> Watch<Runner> {
+    Watch::everything().with_old_objects()
+}
+
+/// Returns the same transactions as they come from the log by default.
+fn without_old_objects(after: u64, through: u64) -> Vec<(u64, Option<i64>, i64)> {
+    let told = expected(after, through).into_iter();
+    told.map(|(version, _, new)| (version, None, new)).collect()
+}
+
+/// Each resumed watch decoded the whole log before its first event, and kept a copy of each object.
+#[test]
+fn a_watch_that_its_keys_decide_reads_nothing_before_its_position() {
+    let (store, log) = ten();
+    let events = store.watch_from(Version::new(6), Watch::table::<Job>());
+    assert_eq!(take(&mut events.unwrap(), 2), without_old_objects(6, 8));
+    assert_eq!(log.parts.load(Ordering::Relaxed), 1);
+}
+
 /// All that the log held behind the position was read into memory before the watch began.
 #[test]
 fn the_past_is_read_in_parts_as_it_is_taken() {
@@ -146,16 +165,17 @@ fn the_past_is_read_in_parts_as_it_is_taken() {
         .watch_from(Version::ZERO, Watch::everything())
         .unwrap();
     assert_eq!(parts(), 1);
-    assert_eq!(take(&mut events, 2), expected(0, 2));
+    assert_eq!(take(&mut events, 2), without_old_objects(0, 2));
     assert_eq!((parts(), events.progress()), (1, None));
-    assert_eq!(take(&mut events, 1), expected(2, 3));
+    assert_eq!(take(&mut events, 1), without_old_objects(2, 3));
     assert_eq!(parts(), 2);
     // What is committed meanwhile comes in its turn, once.
     rise_to(&store, 10);
     rise_to(&store, 11);
-    assert_eq!(take(&mut events, 8), expected(3, 11));
+    assert_eq!(take(&mut events, 8), without_old_objects(3, 11));
     rise_to(&store, 12);
-    assert_eq!(take(&mut events, 2), expected(11, 13));
+    assert_eq!(take(&mut events, 1), without_old_objects(11, 12));
+    assert_eq!(take(&mut events, 1), expected(12, 13));
     assert_eq!(events.try_recv().unwrap_err(), NoBatch::Empty);
     assert_eq!(events.progress(), Some(store.view().position()));
     rise_to(&store, 13);
@@ -167,12 +187,12 @@ fn the_past_is_read_in_parts_as_it_is_taken() {
 fn old_objects_come_from_earlier_parts() {
     let (store, log) = ten();
     for after in 0..10 {
-        let events = store.watch_from(Version::new(after), Watch::everything());
+        let events = store.watch_from(Version::new(after), with_old_objects());
         let left = usize::try_from(10 - after).unwrap();
         assert_eq!(take(&mut events.unwrap(), left), expected(after, 10));
     }
     log.oldest.store(3, Ordering::Relaxed);
-    let events = store.watch_from(Version::new(3), Watch::everything());
+    let events = store.watch_from(Version::new(3), with_old_objects());
     let mut unknown = expected(3, 10);
     unknown[0].1 = None;
     assert_eq!(take(&mut events.unwrap(), 7), unknown);
@@ -357,7 +377,7 @@ fn the_changes_of_a_result_show_no_object_that_may_never_have_been_in_it() {
 fn old_objects_are_right_after_a_part_from_memory() {
     let (store, _log) = ten();
     store.pack_history(Version::new(10));
-    let events = store.watch_from(Version::new(8), Watch::everything());
+    let events = store.watch_from(Version::new(8), with_old_objects());
     let mut events = events.unwrap();
     assert_eq!(take(&mut events, 2), expected(8, 10));
     rise_to(&store, 10);
@@ -369,9 +389,7 @@ fn old_objects_are_right_after_a_part_from_memory() {
 #[test]
 fn a_watcher_that_compaction_overtakes_has_fallen_behind() {
     let (store, log) = ten();
-    let mut events = store
-        .watch_from(Version::ZERO, Watch::everything())
-        .unwrap();
+    let mut events = store.watch_from(Version::ZERO, with_old_objects()).unwrap();
     log.oldest.store(8, Ordering::Relaxed);
     let resume_from = Version::new(2);
     assert_eq!(take(&mut events, 2), expected(0, 2));
@@ -381,7 +399,7 @@ fn a_watcher_that_compaction_overtakes_has_fallen_behind() {
         assert_eq!(events.try_recv().unwrap_err(), NoBatch::Ended(end.clone()));
     }
     assert_eq!(events.progress(), None);
-    let gone = store.watch_from(resume_from, Watch::everything());
+    let gone = store.watch_from(resume_from, with_old_objects());
     assert!(
         matches!(gone, Err(HistoryError::Compacted { asked, oldest, .. })
             if (asked, oldest.get()) == (resume_from, 8)),
@@ -419,12 +437,12 @@ fn a_restore_meanwhile_ends_a_watch_from_a_position() {
     let epoch = store.view().epoch();
     let version = Version::ZERO;
     let mut of_position = store
-        .watch_from(Position { epoch, version }, Watch::everything())
+        .watch_from(Position { epoch, version }, with_old_objects())
         .unwrap();
-    let mut of_version = store.watch_from(version, Watch::everything()).unwrap();
+    let mut of_version = store.watch_from(version, with_old_objects()).unwrap();
     let mut within = store
         .position_of(version)
-        .and_then(|at| store.watch_from(at, Watch::everything()))
+        .and_then(|at| store.watch_from(at, with_old_objects()))
         .unwrap();
     let mut saved = Vec::new();
     store.save(&mut saved).unwrap();
@@ -440,7 +458,7 @@ fn a_restore_meanwhile_ends_a_watch_from_a_position() {
     for within in [version, resume_from, Version::new(9)] {
         let gone = store
             .position_of(within)
-            .and_then(|at| store.watch_from(at, Watch::everything()));
+            .and_then(|at| store.watch_from(at, with_old_objects()));
         assert!(
             matches!(gone, Err(HistoryError::Compacted { asked, epoch, .. })
                 if asked == within && epoch == store.view().epoch()),
@@ -489,9 +507,7 @@ fn a_predicate_that_panics_ends_its_watch() {
 #[test]
 fn a_watch_that_reads_the_past_does_not_keep_the_store_open() {
     let (store, log) = ten();
-    let mut events = store
-        .watch_from(Version::ZERO, Watch::everything())
-        .unwrap();
+    let mut events = store.watch_from(Version::ZERO, with_old_objects()).unwrap();
     drop(store);
     assert_eq!(Arc::strong_count(&log), 1);
     assert_eq!(take(&mut events, 2), expected(0, 2));
@@ -508,7 +524,7 @@ fn nothing_is_lost_or_repeated_where_the_past_meets_what_is_committed() {
     };
     for back in [0, 1, 5].into_iter().cycle() {
         let after = store.view().version().get() - back;
-        let events = store.watch_from(Version::new(after), Watch::everything());
+        let events = store.watch_from(Version::new(after), with_old_objects());
         let mut events = events.unwrap();
         let told: Vec<_> = (0..20)
             .map_while(|_| events.try_recv().ok())
@@ -547,7 +563,7 @@ mod streams {
                 Poll::Pending => turns += 1,
             }
         }
-        assert_eq!(all, expected(0, 10));
+        assert_eq!(all, [without_old_objects(0, 9), expected(9, 10)].concat());
         assert_eq!((turns, log.parts.load(Ordering::Relaxed)), (5, 5));
         assert!(stream.as_mut().poll_next(&mut context).is_pending());
         rise_to(&store, 10);

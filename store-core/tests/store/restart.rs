@@ -97,7 +97,9 @@ fn after_a_restart_a_watch_resumes_without_gap_or_repetition() {
         5,
         "everything is replayed from the log"
     );
-    let mut events = store.watch_from(position, Watch::everything()).unwrap();
+    let mut events = store
+        .watch_from(position, Watch::everything().with_old_objects())
+        .unwrap();
     assert_eq!(
         drain(&mut events),
         ["3: a from Some(0) to 7", "4: -b", "5: +c"]

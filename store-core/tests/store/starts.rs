@@ -44,7 +44,9 @@ fn change(
 
 /// Returns the first transactions that a watch from each position gets, or its error.
 fn resumed(store: &Store<Runner>, positions: &[Position]) -> Vec<String> {
-    let from = |position: &Position| match store.watch_from(*position, Watch::everything()) {
+    let from = |position: &Position| match store
+        .watch_from(*position, Watch::everything().with_old_objects())
+    {
         Ok(mut watch) => {
             let batches = iter::from_fn(|| watch.try_recv().ok()).take(3);
             let show = |batch: store_core::EventBatch<Runner>| {

@@ -155,7 +155,7 @@ fn updates_resumed_from_the_log_have_old_objects() {
     let olds = |oldest, from| {
         let store = Recoded::of(&store).reaching_back_to(oldest).open();
         let mut events = store
-            .watch_from(Version::new(from), Watch::everything())
+            .watch_from(Version::new(from), Watch::everything().with_old_objects())
             .unwrap();
         let mut olds = Vec::new();
         while let Ok(batch) = events.try_recv() {

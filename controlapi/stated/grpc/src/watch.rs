@@ -110,9 +110,12 @@ impl Watch for WatchService {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let request = request.into_inner();
         let counted = request.entries.len();
-        let watch = entry::watch(request.entries)?
+        let mut watch = entry::watch(request.entries)?
             .with_capacity(TRANSACTIONS_BEHIND_MAX)
             .limited_in_bytes();
+        if request.include_old_object {
+            watch = watch.with_old_objects();
+        }
         let counted = self.entries.count(counted)?;
         let resume_from = request
             .resume_from

@@ -4,9 +4,9 @@
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
@@ -16,7 +16,12 @@ use crate::journal::JournalState;
 use crate::journal::commands::panicked;
 use proposer::internal::lock;
 use proposer::kit::{Checkpointer, DiskBudget};
-use proposer::{LogPosition, Replica, Version};
+use proposer::{CompactionLimit, LogPosition, Replica, Version};
+
+/// How long a closing journal writes checkpoints. Service managers wait for ten seconds or more.
+const CLOSE_TIME: Duration = Duration::from_secs(2);
+/// A larger state would not be saved in that time.
+const CLOSE_BYTES_MAX: u64 = 512 << 20;
 
 /// Decides when to save the state, and notifies the callers that wait for it.
 pub(super) struct Compaction {
@@ -79,11 +84,34 @@ impl Compaction {
     }
 
     /// Whether to save the state now.
-    pub(super) fn is_due(&self, reached: Version) -> bool {
+    pub(super) fn is_due(&mut self, reached: Version) -> bool {
         let entries = reached.get().saturating_sub(self.attempted.get());
         let limit = self.shared.options.compact_after_entries;
         let is_log_long = self.budget.is_save_due(entries, self.bytes, limit);
-        self.schedule.is_due(is_log_long, Instant::now()) && self.shared.is_open()
+        let now = Instant::now();
+        let is_early = self.may_save_early() && self.budget.is_save_due_in_lull(self.bytes, now);
+        self.schedule.is_due(is_log_long || is_early, now) && self.shared.is_open()
+    }
+
+    /// Whether to save the state although the journal closes.
+    pub(super) fn is_due_at_close(&self) -> bool {
+        let fits_in_time = self
+            .replica
+            .state_bytes()
+            .is_some_and(|it| it <= CLOSE_BYTES_MAX);
+        fits_in_time && self.may_save_early() && self.budget.is_save_due_at_close(self.bytes)
+    }
+
+    /// The budget knows only the limit in bytes.
+    fn may_save_early(&self) -> bool {
+        self.shared.options.compact_after_entries == CompactionLimit::Adaptive
+    }
+
+    /// Lets every save fail that takes longer than the journal may take to close.
+    pub(super) fn begin_closing(&self) {
+        self.shared
+            .deadline
+            .get_or_init(|| Instant::now() + CLOSE_TIME);
     }
 
     /// Whether the last save has replaced the log up to `reached`, so that another one would free nothing.
@@ -177,7 +205,7 @@ impl Compaction {
             .clone()
             .filter(|why| before.as_ref() != Some(why));
         drop(stats);
-        if let Some(why) = news {
+        if let Some(why) = news.filter(|_| self.shared.deadline.get().is_none()) {
             tracing::warn!("cannot save the state, so the log keeps growing; retrying: {why}");
         }
         for waiter in waiters {
@@ -194,7 +222,8 @@ impl Compaction {
 fn replace_state(shared: &JournalState, replica: &dyn Replica) -> io::Result<(LogPosition, u64)> {
     let state_dir = &shared.state_dir;
     state_dir.check()?;
-    let position = saved::write(&state_dir.vault, |out| replica.save(out)).inspect_err(|_| {
+    let save = |out: &mut dyn io::Write| replica.save(&mut UntilDeadline(out, &shared.deadline));
+    let position = saved::write(&state_dir.vault, save).inspect_err(|_| {
         // On a full disk, the next attempt needs the space of the unfinished file.
         let _ = saved::remove_part(state_dir.path());
     })?;
@@ -204,4 +233,27 @@ fn replace_state(shared: &JournalState, replica: &dyn Replica) -> io::Result<(Lo
     let state_bytes = saved::newest_bytes(state_dir.path())?;
     lock(&shared.stats).saved = position.version;
     Ok((position, state_bytes))
+}
+
+/// Fails each write after a deadline, which may be set later.
+struct UntilDeadline<'a>(&'a mut dyn io::Write, &'a OnceLock<Instant>);
+
+impl io::Write for UntilDeadline<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self
+            .1
+            .get()
+            .is_some_and(|deadline| Instant::now() >= *deadline)
+        {
+            return Err(io::Error::new(
+                io::ErrorKind::TimedOut,
+                "the journal has closed",
+            ));
+        }
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
 }

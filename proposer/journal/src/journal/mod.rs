@@ -129,6 +129,8 @@ struct JournalState {
     clock: Arc<RunningTime>,
     /// Since when, by `clock`, the writing thread has been working on the disk. `None` while it waits for proposals or for the replica.
     writing_since: Mutex<Option<Duration>>,
+    /// Set when the journal closes: the time at which it gives up a save.
+    deadline: OnceLock<Instant>,
 }
 
 /// Accepts or rejects proposals. Locked while a proposal is added to the queue, so that the queue has the order of acceptance.
@@ -167,6 +169,7 @@ impl Journal {
             log_stats: Mutex::default(),
             clock: Arc::new(RunningTime::new(Instant::now)),
             writing_since: Mutex::default(),
+            deadline: OnceLock::new(),
         };
         Ok(Self {
             shared: Arc::new(shared),

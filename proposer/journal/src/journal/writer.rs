@@ -82,7 +82,7 @@ impl Writer {
             }
             let writer = held.as_mut().expect(PRESENT);
             if is_stopped {
-                writer.on_disk(Self::end_save).and(None)
+                writer.on_disk(Self::close).and(None)
             } else {
                 writer.on_disk(|writer| writer.maintain(next))
             }
@@ -204,6 +204,16 @@ impl Writer {
         let reached = self.log.accepted().version;
         self.compaction.begin(reached, bytes_kept);
         Ok(())
+    }
+
+    /// Ends the save in progress, and makes a last one if the log is long.
+    fn close(&mut self) -> Result<(), String> {
+        self.compaction.begin_closing();
+        self.end_save()?;
+        if self.compaction.is_due_at_close() {
+            self.begin_save(u64::MAX)?;
+        }
+        self.compaction.end()
     }
 
     fn end_save(&mut self) -> Result<(), String> {

@@ -77,8 +77,9 @@ impl Compactor {
         let is_log_long = self
             .budget
             .is_save_due(rows, bytes, CompactionLimit::Adaptive);
-        // Both stay true until a save succeeds, so they must not shorten the pause after a failure.
-        let is_wanted = (is_awaited || is_log_long) && !self.schedule.has_failed();
+        let is_early = self.budget.is_save_due_in_lull(bytes, Instant::now());
+        // They stay true until a save succeeds, so they must not shorten the pause after a failure.
+        let is_wanted = (is_awaited || is_log_long || is_early) && !self.schedule.has_failed();
         for waiter in waiters {
             self.schedule.request(waiter);
         }

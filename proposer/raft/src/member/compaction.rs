@@ -60,7 +60,7 @@ pub(crate) async fn compact(member: Arc<Member>, growth: Arc<Growth>, disk: Opti
         let damage = member.storage.states.take_damage().inspect(|damage| {
             tracing::error!("saving the state again, but this disk is not reliable: {damage}");
         });
-        if (needs_save || damage.is_some() || growth.is_save_due())
+        if (needs_save || damage.is_some() || growth.is_save_due() || growth.is_save_due_in_lull())
             && trigger.snapshot().await.is_err()
         {
             return;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use proposer::kit::DiskBudget;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use crate::base::sync::lock;
 use crate::storage::checkpoints::Checkpoints;
@@ -61,6 +62,12 @@ impl Growth {
         self.unsaved_bytes.store(0, Ordering::Relaxed);
         self.budget();
         lock(&self.budget).begin_save(0);
+    }
+
+    /// Whether to use a lull for a save. Call it at intervals.
+    pub(crate) fn is_save_due_in_lull(&self) -> bool {
+        let (unsaved, now) = (self.unsaved_bytes.load(Ordering::Relaxed), Instant::now());
+        lock(&self.budget).is_save_due_in_lull(unsaved, now.into_std())
     }
 
     pub(crate) fn is_save_due(&self) -> bool {

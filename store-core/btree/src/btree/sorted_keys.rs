@@ -13,6 +13,11 @@ const KEY_BYTES: usize = 64;
 /// of a thread that has ended.
 const MAPPED_BYTES: usize = 32 << 20;
 
+/// A sort takes at most this many heads from each key, which bounds its recursion.
+const HEAD_LEVELS: usize = 8;
+/// In a shorter run, comparing the keys is faster than taking their next heads.
+const RUN_MIN: usize = 16;
+
 /// Sorted keys, each with its slot.
 pub struct SortedKeys {
     /// All keys, concatenated in insertion order.
@@ -50,7 +55,7 @@ impl KeyEntry {
 /// A key in the sorted order.
 #[derive(Clone, Copy)]
 struct Rank {
-    /// During the sort, the first bytes after the common prefix, as an integer. Afterwards, [`SortedKeys::shared_before`].
+    /// During the sort, eight bytes of the key as an integer. Afterwards, [`SortedKeys::shared_before`].
     head: u64,
     /// The index of the key in `keys`.
     at: u32,
@@ -119,20 +124,32 @@ impl SortedKeys {
     fn sort_all(&mut self) {
         self.keys.push(KeyEntry::new(self.bytes.len(), 0));
         let mut order = std::mem::take(&mut self.order);
-        let mut keys = order.iter().map(|rank| self.bytes_of(rank.at));
-        let first = keys.next().unwrap_or_default();
-        let shared = keys.fold(first.len(), |shared, key| {
-            common_prefix_len(&first[..shared], key)
-        });
-        for rank in &mut order {
-            rank.head = head(&self.bytes_of(rank.at)[shared..]);
-        }
-        // Integers sort fast. Keys with equal integers are often already in order.
-        order.sort_unstable_by_key(|rank| u128::from(rank.head) << u64::BITS | u128::from(rank.at));
-        for run in order.chunk_by_mut(|left, right| left.head == right.head) {
-            run.sort_by(|left, right| self.bytes_of(left.at).cmp(self.bytes_of(right.at)));
-        }
+        self.sort_from(0, HEAD_LEVELS, &mut order);
         self.order = order;
+    }
+
+    /// Sorts keys whose bytes before `offset` are equal, and that are in insertion order. Leaves equal heads in equal keys.
+    ///
+    /// Integers sort fast. So it sorts by the next eight bytes in which the keys differ, and goes on within each run of equal ones.
+    fn sort_from(&self, offset: usize, levels: usize, order: &mut [Rank]) {
+        // A shorter key has had zeros in its head.
+        let rest = |rank: &Rank| self.bytes_of(rank.at).get(offset..).unwrap_or_default();
+        let first = order.first().map_or_default(rest);
+        let shared = order.iter().fold(first.len(), |shared, rank| {
+            common_prefix_len(&first[..shared], rest(rank))
+        });
+        for rank in &mut *order {
+            rank.head = head(&rest(rank)[shared..]);
+        }
+        order.sort_unstable_by_key(|rank| u128::from(rank.head) << u64::BITS | u128::from(rank.at));
+        let key = |rank: &Rank| self.bytes_of(rank.at);
+        for run in order.chunk_by_mut(|left, right| left.head == right.head) {
+            if levels == 1 || run.len() < RUN_MIN {
+                run.sort_by_key(key);
+            } else if !run.is_sorted_by_key(key) {
+                self.sort_from(offset + shared + size_of::<u64>(), levels - 1, run);
+            }
+        }
     }
 
     fn deduplicate(&mut self) -> Result<(), Duplicate> {
@@ -239,4 +256,33 @@ pub fn temporary_array<T>(len: usize) -> Vec<T> {
     });
     prefer_huge_pages(&mut array.spare_capacity_mut()[..len]);
     array
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
+    use super::SortedKeys;
+
+    /// Keys that agree in long parts, differ between them, and may end in zeros, which a head cannot tell from no bytes.
+    fn key() -> impl Strategy<Value = Vec<u8>> {
+        let part = prop::sample::select(vec![&[0][..], b"namespace/", b"namespace-of-others/"]);
+        prop::collection::vec(part, 0..12).prop_map(|parts| parts.concat())
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn keys_with_common_beginnings_are_sorted(mut keys in prop::collection::vec(key(), 0..2_000)) {
+            let mut expected = BTreeSet::new();
+            keys.retain(|key| expected.insert(key.clone()));
+            let mut sorted = SortedKeys::with_capacity(keys.len());
+            (0..).zip(&keys).for_each(|(slot, key)| sorted.push([key, &[]], slot, 0));
+            prop_assert!(sorted.sort().is_ok());
+            prop_assert!(sorted.slots().map(|slot| &keys[slot as usize]).eq(&expected));
+        }
+    }
 }

@@ -313,4 +313,10 @@ fn check_compares_the_memory_of_a_large_state_with_its_encoded_size() {
         drop(store);
         assert_has(&site.run::<Notes>("check data").unwrap(), expected);
     }
+    let quota = |limit| site.run::<Notes>(&format!("check data --memory-limit-mib {limit}"));
+    assert_has(
+        &quota(100_000).unwrap(),
+        " MiB for a memory limit of 100000 MiB\n",
+    );
+    assert_has(&quota(100).unwrap(), "quota:     none fits into 100 MiB: ");
 }

@@ -52,7 +52,9 @@ pub(super) enum Source {
 impl StoreState {
     /// Does the work of [`Replica::apply_group`](proposer::Replica::apply_group).
     pub(super) fn apply_incoming(&self, group: &mut Group<'_>) -> Applied {
-        self.apply_all(group, Source::Log, &mut self.after_step())
+        let applied = self.apply_all(group, Source::Log, &mut self.after_step());
+        self.pack_if_due();
+        applied
     }
 
     /// Applies proposals until one is not accepted. Leaves the last notifications in `after`.

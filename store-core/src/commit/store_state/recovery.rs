@@ -8,9 +8,10 @@ use super::StoreState;
 use super::applying::{Incoming, Source};
 use crate::commit::encoded;
 use crate::saved;
-use crate::saved::loaded::Keep;
-use crate::schema::kind_def::Uniqueness;
+use crate::saved::loaded::Reader;
+use crate::schema::kind_def::Indexing;
 use crate::schema::read_back::only_reorders;
+use crate::schema::tables::Tables;
 use crate::view::snapshot::Root;
 use crate::wait::panics::catch;
 use crate::wait::sync::atomic::{AtomicBool, Ordering};
@@ -40,22 +41,35 @@ impl StoreState {
     pub(super) fn end_phases(&self, phases: &[&AtomicBool]) -> Result<(), String> {
         let mut after = self.after_step();
         let serial = lock(&self.committing);
-        let was_recovering = self.is_recovering();
+        if !self.is_recovering() {
+            return Ok(());
+        }
+        let Root { position, tables } = &*self.committed.load_shared();
+        let mut tables = tables.clone();
+        if self.is_opening.load(Ordering::Relaxed) {
+            // An error leaves the store opening, so that nobody gets it without its indexes.
+            tables.build_indexes(position.version)?;
+        }
         for phase in phases {
             phase.store(false, Ordering::Release);
         }
-        if !was_recovering || self.is_recovering() {
-            return Ok(());
-        }
-        let mut tables = self.committed.load_shared().tables.clone();
-        let admitted = self.program.admit(&mut tables);
-        admitted.map_err(|refusal| refusal.to_string())?;
-        tables.enforce_unique()?;
+        let admitted = if self.is_recovering() {
+            Ok(())
+        } else {
+            self.admit(&mut tables)
+        };
         // Even if no index has changed, so that a run that is under way begins again.
         self.step(&serial, &mut after, |pipeline, effects| {
             pipeline.alter_tables(tables, effects);
         });
-        Ok(())
+        admitted
+    }
+
+    /// Checks the state with which a recovery ends.
+    fn admit(&self, tables: &mut Tables) -> Result<(), String> {
+        let admitted = self.program.admit(tables);
+        admitted.map_err(|refusal| refusal.to_string())?;
+        tables.enforce_unique()
     }
 
     /// Does the work of [`Replica::replay`](proposer::Replica::replay).
@@ -95,31 +109,32 @@ impl StoreState {
         &self,
         from: &mut dyn std::io::Read,
     ) -> Result<LogPosition, RestoreError> {
-        let uniqueness = if self.is_recovering() {
-            Uniqueness::Relaxed
+        let mode = if self.is_opening.load(Ordering::Relaxed) {
+            Indexing::Deferred
+        } else if self.is_recovering() {
+            Indexing::Relaxed
         } else {
-            Uniqueness::Enforced
+            Indexing::Enforced
         };
         let before = self.committed.load_shared();
-        let has_objects = before.tables.objects() > 0;
-        let keep: Keep<'_> = &|object| {
-            Some(if has_objects {
-                before.tables.deduplicate(object)
-            } else {
-                object
-            })
+        let reader = Reader {
+            base: Some(&before.tables),
+            ..Reader::new(self.schema)
         };
         let Root {
             position,
             mut tables,
-        } = saved::load(self.schema, from, keep, uniqueness)?;
+        } = saved::load(reader, from, mode)?;
         drop(before);
         let mut after = self.after_step();
         let serial = lock(&self.committing);
         let committed = self.committed.load_shared();
-        let adopted = tables.adopt_indexes(&committed.tables);
-        adopted.map_err(RestoreError::Object)?;
-        // The recovery may have ended during the load.
+        // The opening and the recovery may have ended during the load.
+        if !self.is_opening.load(Ordering::Relaxed) {
+            let built = tables.build_indexes(position.version);
+            let adopted = built.and_then(|()| tables.adopt_indexes(&committed.tables));
+            adopted.map_err(RestoreError::Object)?;
+        }
         if !self.is_recovering() {
             self.program.admit(&mut tables)?;
             tables.enforce_unique().map_err(RestoreError::Object)?;
@@ -152,7 +167,7 @@ impl StoreState {
         &self,
         from: &mut dyn std::io::Read,
     ) -> Result<FirstState, RestoreError> {
-        let mut backup = saved::load(self.schema, from, &Some, Uniqueness::Enforced)?;
+        let mut backup = saved::load(Reader::new(self.schema), from, Indexing::Enforced)?;
         self.program.admit_backup(&mut backup.tables, None)?;
         let origin = backup.position;
         let version = self.options.first_version(origin);

@@ -118,10 +118,11 @@ impl<O: Object> Table<O> {
 }
 
 /// Builds a table from the sorted keys of its indexes, which it gets in order.
-type Build<'a> = dyn FnMut(&mut dyn Iterator<Item = Sorted>) -> Result<(), CreateError> + 'a;
+pub(super) type Build<'a> =
+    dyn FnMut(&mut dyn Iterator<Item = Sorted>) -> Result<(), CreateError> + 'a;
 
 /// Calls `sort` for each index while `build` runs. The code for threads is large, so this function has no type parameter.
-fn sort_ahead(
+pub(super) fn sort_ahead(
     indexes: usize,
     objects: usize,
     sort: &(dyn Fn(usize) -> Sorted + Sync),

@@ -30,6 +30,12 @@ impl<O: Object> TableDef<O> {
         }
     }
 
+    pub(crate) const fn without_indexes() -> Self {
+        Self {
+            indexes: Vec::new(),
+        }
+    }
+
     /// Collects the indexes that the kind declares, for a table outside a store.
     ///
     /// # Panics

@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
+use store_btree::{SortedKeys, temporary_array};
+
 use crate::object::Object;
 use crate::object::error::CreateError;
 use crate::object::index::{Index, IndexDef};
 use crate::object::key::Key;
 
 use super::Table;
+use super::bulk_load::sort_ahead;
 use super::def::TableDef;
 use super::sort::{Sorted, sort_index_keys, sort_primary_keys};
 
@@ -36,27 +39,31 @@ impl<O: Object> Table<O> {
             O::TABLE,
             index.name()
         );
-        self.add(&Arc::new(IndexDef::of(index)))
+        let indexes = vec![Arc::new(IndexDef::of(index))];
+        self.adopt_indexes(&TableDef { indexes })
+    }
+
+    /// Returns the objects with their slots, in the order of their primary keys.
+    fn all_rows(&self) -> Vec<(u32, &Arc<O>)> {
+        let mut objects = temporary_array(self.len());
+        self.for_each_row(&mut |slot, object| objects.push((slot, object)));
+        objects
     }
 
     #[inline(never)]
     fn sorted_keys(&self, index: &IndexDef<O>) -> Sorted {
-        let mut objects = Vec::with_capacity(self.len());
-        self.for_each_row(&mut |slot, object| objects.push((slot, object)));
+        let objects = self.all_rows();
         sort_index_keys(index, &objects, &sort_primary_keys(&objects)?)
     }
 
-    #[inline(never)]
-    fn add(&mut self, index: &Arc<IndexDef<O>>) -> Result<(), CreateError> {
-        let keys = self.sorted_keys(index)?;
+    fn add(&mut self, index: &Arc<IndexDef<O>>, keys: &SortedKeys) {
         let at = self.def.indexes.len();
         let mut def = TableDef::clone(&self.def);
         def.indexes.push(Arc::clone(index));
         // First, because it can panic.
         self.version.write().add_tree();
         self.def = Arc::new(def);
-        self.build_index(at, &keys);
-        Ok(())
+        self.build_index(at, keys);
     }
 
     /// Whether the table has every index of another definition.
@@ -65,14 +72,22 @@ impl<O: Object> Table<O> {
         others.all(|index| self.def.find(index.name).is_some())
     }
 
-    /// Adds every index of another definition that this table lacks.
+    /// Adds every index of another definition that this table lacks, in their order, until one fails.
+    #[inline(never)]
     pub(crate) fn adopt_indexes(&mut self, other: &TableDef<O>) -> Result<(), CreateError> {
-        for index in &other.indexes {
-            if self.def.find(index.name).is_none() {
-                self.add(index)?;
+        let mut missing = other.indexes.clone();
+        missing.retain(|index| self.def.find(index.name).is_none());
+        // Other threads read this version while the table gets its trees.
+        let before = self.clone();
+        let objects = before.all_rows();
+        let primary = sort_primary_keys(&objects)?;
+        let sort = |at: usize| sort_index_keys(&missing[at], &objects, &primary);
+        sort_ahead(missing.len(), objects.len(), &sort, &mut |sorted| {
+            for (at, keys) in sorted.enumerate() {
+                self.add(&missing[at], &keys?);
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Rebuilds each index for which `replace` returns another definition. Returns whether there was one.

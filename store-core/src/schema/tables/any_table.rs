@@ -33,8 +33,8 @@ pub(crate) trait AnyTable: Any + Send + Sync {
     /// Returns the object in a slot.
     fn object(&self, slot: u32) -> DynObject;
 
-    /// Returns the [address](DynObject::address) of that object, without loading it.
-    fn address(&self, slot: u32) -> usize;
+    /// Returns the [address](DynObject::address) of that object, without loading it. `None` if the slot is free.
+    fn address(&self, slot: u32) -> Option<usize>;
 
     /// Returns the encoded primary key of the object in a slot.
     fn key(&self, slot: u32) -> KeyBuf;
@@ -135,8 +135,8 @@ impl<O: Object> AnyTable for TableOf<O> {
         DynObject::with(self.of, Arc::clone(self.table.row(slot)))
     }
 
-    fn address(&self, slot: u32) -> usize {
-        Arc::as_ptr(self.table.row(slot)).addr()
+    fn address(&self, slot: u32) -> Option<usize> {
+        Some(Arc::as_ptr(self.table.find_row(slot)?).addr())
     }
 
     fn key(&self, slot: u32) -> KeyBuf {

@@ -73,7 +73,7 @@ impl Tables {
         let table = self.any(object.ordinal());
         // A checkpoint has the order of the slots, unless the order of the keys has changed.
         let guess = u32::try_from(position).ok();
-        let guess = guess.filter(|slot| table.address(*slot) == object.address());
+        let guess = guess.filter(|slot| table.address(*slot) == Some(object.address()));
         let slot = guess.or_else(|| table.slot_of(object));
         let slot = slot.expect("the table has the object");
         let residues = &mut self.cached_mut(object.ordinal()).residues;

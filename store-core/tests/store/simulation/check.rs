@@ -6,6 +6,7 @@ use proposer::Version;
 
 use crate::simulation::history::History;
 use crate::simulation::log::Log;
+use crate::simulation::modification::has_seen_old_object;
 use crate::simulation::operation::{End, Operation, Seen};
 use crate::simulation::report::Report;
 
@@ -19,6 +20,7 @@ pub(crate) struct Tally {
     pub(crate) unknown: usize,
     pub(crate) skipped: usize,
     pub(crate) restores: usize,
+    pub(crate) modified: usize,
     pub(crate) versions: u64,
 }
 
@@ -31,6 +33,7 @@ impl std::ops::AddAssign for Tally {
         self.unknown += other.unknown;
         self.skipped += other.skipped;
         self.restores += other.restores;
+        self.modified += other.modified;
         self.versions += other.versions;
     }
 }
@@ -56,6 +59,7 @@ pub(crate) fn everything(
     }
     let mut tally = Tally {
         restores: restores.len(),
+        modified: modifications(history, report),
         over_quota: operations
             .iter()
             .filter(|it| it.over_quota.is_some())
@@ -137,6 +141,24 @@ fn reads(history: &History, operations: &[Operation], report: &Report) {
             ));
         }
     }
+}
+
+/// No call of `modify` has overwritten a change that it had not seen. Returns the number of those calls in the log.
+fn modifications(history: &History, report: &Report) -> usize {
+    // A restore has no operation, and brings back the results of earlier calls.
+    let transactions = history
+        .versions
+        .iter()
+        .filter(|it| !it.operations.is_empty());
+    let events = transactions.flat_map(|past| &past.events);
+    let calls = events.filter_map(|event| Some((event, has_seen_old_object(event)?)));
+    calls
+        .inspect(|(event, has_seen)| {
+            if !has_seen {
+                report.note(format!("`modify` has lost an update: {event:?}"));
+            }
+        })
+        .count()
 }
 
 /// The order of versions agrees with real time. A history is linearizable exactly if no commit has a smaller version than

@@ -265,7 +265,7 @@ pub(crate) fn random_scope(random: &mut Random) -> Scope {
 
 pub(crate) fn watch_of(scope: Scope) -> Watch<Runner> {
     match scope {
-        Scope::Everything => Watch::everything(),
+        Scope::Everything => Watch::everything().with_old_objects(),
         Scope::Jobs => Watch::table::<Job>(),
         Scope::JobsOf(worker) => Watch::query(BY_WORKER.eq(worker)),
         Scope::JobsNamed(prefix) => Watch::query(Query::<Job>::key_prefix(prefix)),

@@ -15,6 +15,7 @@ use crate::simulation::history::History;
 use crate::simulation::log::{Log, Role, Saved};
 use crate::simulation::member::Membership;
 use crate::simulation::member_store::{MemberStore, SimStore};
+use crate::simulation::modification;
 use crate::simulation::operation::Operation;
 use crate::simulation::quota::{QUOTAS, Size};
 use crate::simulation::report::Report;
@@ -176,6 +177,9 @@ impl World {
         let is_full = |store: SimStore| store.stats().in_flight + 4 > IN_FLIGHT_MAX;
         if self.store(at).is_some_and(is_full) {
             return;
+        }
+        if let Some(store) = self.store(at).filter(|_| self.random.one_in(6)) {
+            return modification::submit(&store, &self.log, &mut self.random);
         }
         let number = self.operations.len();
         let operation = Operation::begin(number, &self.stores[at], &self.log, &mut self.random);

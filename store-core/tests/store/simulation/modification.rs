@@ -1,0 +1,33 @@
+//! Calls of `Store::modify_async`, whose closure runs before the lock, on a state that may be outdated.
+
+use std::pin::pin;
+use std::task::{Context, Waker};
+
+use proposer::testing::Random;
+use store_core::Event;
+
+use crate::simulation::history::CLIENT;
+use crate::simulation::log::Log;
+use crate::simulation::member_store::SimStore;
+use crate::support::Worker;
+
+const AFTER: &str = " modified after ";
+
+/// Submits a change of a client's object, which notes the version that the closure has seen. It does not wait for the outcome, because the
+/// future would keep a killed store open.
+pub(crate) fn submit(store: &SimStore, log: &Log, random: &mut Random) {
+    let client = format!("{CLIENT}{}", random.below(3));
+    let mut ticks = Some(random.below(60) as u64).filter(|_| random.one_in(2));
+    let call = store.modify_async::<Worker>(&client, |worker| {
+        // The log continues while the closure first runs.
+        ticks.take().into_iter().for_each(|ticks| log.pass(ticks));
+        worker.host = format!("{client}{AFTER}{}", worker.meta.version);
+    });
+    let _outcome = pin!(call).poll(&mut Context::from_waker(Waker::noop()));
+}
+
+/// Returns whether a change in the log is such a call that has seen the object which it replaces. Returns `None` for another change.
+pub(crate) fn has_seen_old_object(event: &Event) -> Option<bool> {
+    let (_, seen) = event.object().of::<Worker>()?.host.split_once(AFTER)?;
+    Some(seen == event.old()?.meta().version.to_string())
+}

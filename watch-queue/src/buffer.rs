@@ -199,7 +199,6 @@ impl<E: Topics> Buffer<E> {
     }
 
     /// Sets the task to wake once, at the next delivery or at the end. Returns the task that it replaces.
-    #[cfg(feature = "stream")]
     pub(crate) fn set_waker(&mut self, waker: Waker) -> Option<Waker> {
         self.waker.replace(waker)
     }

@@ -58,10 +58,14 @@ mod subscription;
 mod stream;
 mod subscriber;
 
+// A queue of plain values, on top of both sides.
+mod broadcast;
+
 // Locks and atomics, which loom replaces in its tests.
 mod sync;
 
 pub use batch::Batch;
+pub use broadcast::{Broadcast, Receiver};
 pub use deferred_wakeups::DeferredWakeups;
 pub use encoded::Encoded;
 pub use error::{PublishError, RecvError, RecvTimeoutError, TryRecvError};

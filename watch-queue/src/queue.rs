@@ -13,7 +13,7 @@ use crate::{Options, Position, PublishError, Selector, Subscriber, TopicSet, Top
 
 /// A publish/subscribe queue that visits only the subscribers of an event's topics.
 ///
-/// All methods take `&self`: share it in an `Arc`. Dropping it closes it.
+/// Clones are the same queue, and dropping the last one closes it. For values without topics, use [`Broadcast`](crate::Broadcast).
 ///
 /// ```
 /// # use watch_queue::{Options, Queue, Topics};
@@ -31,7 +31,10 @@ use crate::{Options, Position, PublishError, Selector, Subscriber, TopicSet, Top
 /// assert_eq!(node_2.recv()?[0].node, 2);
 /// # Ok::<_, Box<dyn std::error::Error>>(())
 /// ```
-pub struct Queue<E: Topics> {
+#[derive(Clone)]
+pub struct Queue<E: Topics>(Arc<Shared<E>>);
+
+struct Shared<E: Topics> {
     publish_lock: PublishLock,
     registry: Arc<Registry<E>>,
     /// The first subscription sets it. So the delivery, which is most of this crate, is compiled only for events that a program subscribes to.
@@ -44,11 +47,11 @@ impl<E: Topics> Queue<E> {
     /// Returns an empty queue.
     #[must_use]
     pub fn new() -> Self {
-        Self {
+        Self(Arc::new(Shared {
             publish_lock: PublishLock::new(),
             registry: Arc::new(Registry::new()),
             deliver: OnceLock::new(),
-        }
+        }))
     }
 
     /// Publishes events as one unit: each subscriber receives all of its matching events, in this order, or none.
@@ -138,28 +141,28 @@ impl<E: Topics> Queue<E> {
     ) -> Result<(Position, DeferredWakeups<E>), PublishError> {
         // Declared before the lock, so dropped after it: see `publication.rs`.
         let mut deferred = DeferredWakeups::of(events);
-        let mut last = self.publish_lock.lock();
+        let mut last = self.0.publish_lock.lock();
         let at = at.unwrap_or_else(|| last.next());
-        if self.registry.is_closed() {
+        if self.0.registry.is_closed() {
             return Err(PublishError::Closed);
         }
         if at <= *last {
             return Err(PublishError::OutOfOrder { at, last: *last });
         }
-        let number = self.registry.begin();
+        let number = self.0.registry.begin();
         // A subscription that has joined before `begin` has also set the function.
-        if self.registry.len() > 0
-            && let Some(deliver) = self.deliver.get()
+        if self.0.registry.len() > 0
+            && let Some(deliver) = self.0.deliver.get()
         {
             let id = PublicationId {
                 number,
                 at,
                 last: *last,
             };
-            deliver(deferred.publication(audience), &self.registry, id);
+            deliver(deferred.publication(audience), &self.0.registry, id);
         }
         *last = at;
-        self.registry.complete(at);
+        self.0.registry.complete(at);
         drop(last);
         Ok((at, deferred))
     }
@@ -204,9 +207,9 @@ impl<E: Topics> Queue<E> {
         selectors: Option<Vec<Selector<E::Topic>>>,
         options: Options<E>,
     ) -> Subscriber<E> {
-        self.deliver.get_or_init(|| Publication::deliver);
-        let subscription = self.registry.add(selectors, options);
-        Subscriber::new(Arc::clone(&self.registry), subscription)
+        self.0.deliver.get_or_init(|| Publication::deliver);
+        let subscription = self.0.registry.add(selectors, options);
+        Subscriber::new(Arc::clone(&self.0.registry), subscription)
     }
 
     /// Visits the position of each unread batch with events, in every [sheddable](Options::sheddable) subscription, even an ended one.
@@ -219,7 +222,7 @@ impl<E: Topics> Queue<E> {
     pub fn visit_sheddable(&self, mut visit: impl FnMut(Position)) -> DeferredWakeups<E> {
         let mut deferred = DeferredWakeups::of(Arc::default());
         let publication = deferred.publication(Audience::All);
-        publication.visit_sheddable(&self.registry, &mut visit);
+        publication.visit_sheddable(&self.0.registry, &mut visit);
         deferred
     }
 
@@ -231,20 +234,20 @@ impl<E: Topics> Queue<E> {
     pub fn shed_through(&self, position: Position) -> DeferredWakeups<E> {
         let mut deferred = DeferredWakeups::of(Arc::default());
         let publication = deferred.publication(Audience::All);
-        publication.shed_through(&self.registry, position);
+        publication.shed_through(&self.0.registry, position);
         deferred
     }
 
     /// Returns the position of the last publication that has reached the buffers of all its subscribers.
     #[must_use]
     pub fn position(&self) -> Position {
-        self.registry.completed()
+        self.0.registry.completed()
     }
 
     /// Returns the number of open subscriptions.
     #[must_use]
     pub fn subscribers(&self) -> usize {
-        self.registry.len()
+        self.0.registry.len()
     }
 
     /// Returns how often a publication has visited a subscriber and delivered nothing, because its predicate accepted no event.
@@ -252,7 +255,7 @@ impl<E: Topics> Queue<E> {
     /// Publishers pay for each visit. If this grows much faster than the number of publications, subscribers need narrower topics.
     #[must_use]
     pub fn misses(&self) -> u64 {
-        self.registry.misses.load(Ordering::Relaxed)
+        self.0.registry.misses.load(Ordering::Relaxed)
     }
 
     /// Whether there is any subscription. If not, a publisher can skip building the events and publish an empty batch.
@@ -264,7 +267,7 @@ impl<E: Topics> Queue<E> {
     /// Whether any subscription wants events of this topic: all of them, or those with certain keys.
     #[must_use]
     pub fn is_watched(&self, topic: E::Topic) -> bool {
-        self.registry.is_watched(topic)
+        self.0.registry.is_watched(topic)
     }
 
     /// Closes the queue. Subscribers receive what is buffered, then [`RecvError::Closed`](crate::RecvError::Closed).
@@ -275,7 +278,7 @@ impl<E: Topics> Queue<E> {
     /// # Panics
     /// If a woken task panics. Every subscription has ended by then.
     pub fn close(&self) {
-        self.registry.close();
+        self.0.registry.close();
     }
 }
 
@@ -285,9 +288,9 @@ impl<E: Topics> Default for Queue<E> {
     }
 }
 
-impl<E: Topics> Drop for Queue<E> {
+impl<E: Topics> Drop for Shared<E> {
     fn drop(&mut self) {
-        self.close();
+        self.registry.close();
     }
 }
 

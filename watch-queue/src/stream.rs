@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 use futures_core::Stream;
 use futures_core::stream::FusedStream;
 
-use crate::{Batch, Position, RecvError, Subscriber, Topics, TryRecvError};
+use crate::{Batch, Position, RecvError, Subscriber, Topics};
 
 /// The publications of a subscription: see [`Subscriber::into_stream`].
 #[derive(Debug)]
@@ -25,24 +25,6 @@ impl<E: Topics> Subscriber<E> {
     pub fn into_stream(self) -> SubscriberStream<E> {
         SubscriberStream {
             subscriber: Some(self),
-        }
-    }
-
-    /// Polls for the next publication, for a future or a stream of your own. Only the task of the latest call is woken.
-    ///
-    /// # Errors
-    /// If the subscription has ended, like [`recv`](Self::recv).
-    pub fn poll_recv(&self, context: &mut Context<'_>) -> Poll<Result<Batch<E>, RecvError>> {
-        let mut received = self.try_recv();
-        if matches!(received, Err(TryRecvError::Empty)) {
-            // Check again after registering the waker: a delivery in between did not wake this task.
-            self.set_waker(context.waker());
-            received = self.try_recv();
-        }
-        match received {
-            Ok(batch) => Poll::Ready(Ok(batch)),
-            Err(TryRecvError::Empty) => Poll::Pending,
-            Err(TryRecvError::Ended(reason)) => Poll::Ready(Err(reason)),
         }
     }
 }

@@ -1,8 +1,10 @@
 //! The reader's end of a subscription.
 
 use std::fmt;
+use std::future::poll_fn;
 use std::iter::FusedIterator;
 use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::Receiver;
@@ -42,6 +44,32 @@ impl<E: Topics> Subscriber<E> {
             TryRecvError::Ended(reason) => reason,
             TryRecvError::Empty => unreachable!("a wait without a deadline does not time out"),
         })
+    }
+
+    /// Async version of [`Subscriber::recv`]. It works with any executor, and cancelling it loses nothing.
+    ///
+    /// # Errors
+    /// Like [`Subscriber::recv`].
+    pub async fn recv_async(&mut self) -> Result<Batch<E>, RecvError> {
+        poll_fn(|context| self.poll_recv(context)).await
+    }
+
+    /// Polls for the next publication, for a future or a stream of your own. Only the task of the latest call is woken.
+    ///
+    /// # Errors
+    /// If the subscription has ended, like [`recv`](Self::recv).
+    pub fn poll_recv(&self, context: &mut Context<'_>) -> Poll<Result<Batch<E>, RecvError>> {
+        let mut received = self.try_recv();
+        if matches!(received, Err(TryRecvError::Empty)) {
+            // Check again after registering the waker: a delivery in between did not wake this task.
+            self.set_waker(context.waker());
+            received = self.try_recv();
+        }
+        match received {
+            Ok(batch) => Poll::Ready(Ok(batch)),
+            Err(TryRecvError::Empty) => Poll::Pending,
+            Err(TryRecvError::Ended(reason)) => Poll::Ready(Err(reason)),
+        }
     }
 
     /// Returns the next publication without waiting.
@@ -164,8 +192,7 @@ impl<E: Topics> Subscriber<E> {
         self.len() == 0
     }
 
-    #[cfg(feature = "stream")]
-    pub(crate) fn set_waker(&self, waker: &std::task::Waker) {
+    fn set_waker(&self, waker: &Waker) {
         let waker = waker.clone();
         // Dropped after the lock is released.
         let _replaced = self

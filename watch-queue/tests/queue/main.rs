@@ -3,6 +3,7 @@
 #[macro_use]
 mod transcript;
 
+mod broadcast;
 mod delivery;
 mod intervals;
 mod joining;

@@ -9,5 +9,8 @@ pub use crate::object::codec::messagepack;
 pub use crate::object::fit::tree::Tree;
 pub use crate::object::key::point_in_time::PointInTime;
 pub use crate::object::key::{KeyPart, UnsizedKeyPart};
+#[cfg(feature = "derive")]
+pub use crate::object::key_field::{KeyField, UnreadableKey};
 pub use crate::schema::kind_def::ObjectType;
 pub use crate::schema::targets;
+pub use crate::view::expires::{ExpiringTables, ExpiringVisitor, Lasting, Listed};

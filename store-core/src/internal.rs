@@ -1,9 +1,18 @@
 //! What our other crates need. It may change in any release.
 
+#[cfg(feature = "derive")]
+pub mod correction;
 pub mod json_fields;
 pub mod offline;
 
 pub use crate::commit::loan::Loan;
 pub use crate::commit::sweep::Sweep;
+pub use crate::commit::trace::COMMITS;
 pub use crate::saved::progress::Progress;
 pub use crate::schema::logged::payload;
+
+/// Returns another handle of a store, for the schema that lists one of its tables: `S`, or a base of it.
+#[must_use]
+pub fn handle_for<B: crate::Schema, S: crate::Schema>(store: &crate::Store<S>) -> crate::Store<B> {
+    crate::Store::of(std::sync::Arc::clone(&store.core))
+}

@@ -132,7 +132,9 @@ pub use object::meta::Meta;
 pub use object::query::Query;
 pub use object::query::limited::Limited;
 pub use object::reference::ReferenceError;
-pub use proposer::{AbortReason, DecodeError, Epoch, HistoryError, RestoreError, Version};
+pub use proposer::{
+    AbortReason, DecodeError, Epoch, HistoryError, RestoreError, StartError, Version,
+};
 pub use saved::check::{BackupReport, check_backup};
 pub use saved::digest::Digest;
 pub use schema::Schema;

@@ -44,7 +44,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let older = options.format.map(|_| decode_older(options));
     let tombstone = options.tombstone.map(|()| tombstone(declaration));
     let key_field = key.ident.as_ref().map(|name| stored_name(name, &key.attrs));
-    let (key, key_type) = (&key.ident, key_type::borrowed(&key.ty));
+    let (key, field_type, key_type) = (&key.ident, &key.ty, key_type::borrowed(&key.ty));
     let meta_type = at(declaration.meta.ty.span());
     let get_meta = quote_spanned!(meta_type=> self.meta);
     let set_meta = quote_spanned!(meta_type=> self.meta = meta;);
@@ -75,7 +75,9 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             #references
 
             fn visit_type(visitor: &mut impl __store::__private::TypeVisitor) {
+                use __store::__private::UnreadableKey as _;
                 visitor.derived::<Self>();
+                <__store::__private::KeyField<Self, #field_type>>::visit(visitor);
             }
 
             fn for_each_field(&self, mut visit: impl ::std::ops::FnMut(&dyn ::std::any::Any)) {

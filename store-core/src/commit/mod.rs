@@ -7,6 +7,8 @@ pub(crate) mod applied_run;
 pub(crate) mod base_of;
 mod cascade;
 pub(crate) mod cascade_portion;
+#[cfg(feature = "derive")]
+mod correction;
 pub(crate) mod draft;
 pub(crate) mod effects;
 mod encoded;
@@ -28,6 +30,7 @@ pub(crate) mod state_size;
 pub(crate) mod store_state;
 pub(crate) mod sweep;
 pub(crate) mod timer;
+pub(crate) mod trace;
 pub(crate) mod transaction;
 pub(crate) mod unread;
 pub(crate) mod write;

@@ -12,6 +12,7 @@ use crate::commit::first_write::Leader;
 use crate::commit::pipeline::{Base, Role};
 use crate::commit::store_state::{Locked, StoreState};
 use crate::commit::timer::{Operation, Timer};
+use crate::commit::trace;
 use crate::commit::write::WriteTx;
 use crate::commit::writer_lock::WriterGuard;
 use crate::schema::Schema;
@@ -174,7 +175,8 @@ impl<'a> OpenTransaction<'a> {
             None => shared.size.measure(changes, added),
         };
         let over_quota = usage.and_then(|usage| usage.refusal(changes, growth?));
-        let ticket = Arc::new(Ticket::default());
+        let observer = trace::observer(version, changes, self.new_epoch.is_some());
+        let ticket = Arc::new(Ticket::observed_by(observer));
 
         let mut pipeline = shared.pipeline();
         let id = pipeline.next_id(&self.base.root)?;

@@ -3,6 +3,7 @@
 //! A failed operation leaves its transaction unchanged.
 
 use std::error::Error;
+use std::fmt;
 
 use proposer::{AbortReason, DecodeError, Version};
 
@@ -277,21 +278,19 @@ impl WriteError {
 }
 
 /// Why a transaction was not committed, or is not known to be.
-#[derive(Debug, thiserror::Error)]
+///
+/// It is an error whenever `E` can be displayed, so `?` also works if the closure returns `anyhow::Error` or a boxed error. In return, it has
+/// no `source`. To follow the causes of the closure's error, match [`Rejected`](Self::Rejected).
+#[derive(Debug)]
 #[non_exhaustive]
 pub enum TransactionError<E> {
     /// The closure returned an error. Everything that it read is committed, and was current during the call.
-    #[error(transparent)]
     Rejected(E),
     /// The transaction was not committed and never will be. A retry is safe. Whether it helps depends on the reason: one that is
     /// too large must be split first.
-    #[error("the transaction was not committed: {0}")]
     Aborted(AbortReason),
     /// The outcome is unknown: the transaction may be committed, now or later, but not after a later change. So a read that does not show
     /// it is final only once a later change is committed. A transaction that reads the state itself can be retried safely.
-    #[error(
-        "it is not known whether the transaction is committed as version {version}: {reason}; it may still be committed, but not after a later change; read before trying again"
-    )]
     Unknown {
         /// The version of the transaction, if it is committed.
         version: Version,
@@ -299,6 +298,23 @@ pub enum TransactionError<E> {
         reason: AbortReason,
     },
 }
+
+impl<E: fmt::Display> fmt::Display for TransactionError<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            // In this form, `anyhow::Error` shows its causes.
+            Self::Rejected(error) => write!(f, "{error:#}"),
+            Self::Aborted(reason) => write!(f, "the transaction was not committed: {reason}"),
+            Self::Unknown { version, reason } => write!(
+                f,
+                "it is not known whether the transaction is committed as version {version}: {reason}; it may still be committed, but not \
+                 after a later change; read before trying again"
+            ),
+        }
+    }
+}
+
+impl<E: fmt::Display + fmt::Debug> Error for TransactionError<E> {}
 
 impl<E> TransactionError<E> {
     /// Whether this replica accepts no transactions any more: it does not lead, its cluster has removed it, the store was closed, or its

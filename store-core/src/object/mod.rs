@@ -11,6 +11,8 @@ pub(crate) mod fit;
 pub(crate) mod fnv;
 pub(crate) mod index;
 pub(crate) mod key;
+#[cfg(feature = "derive")]
+pub(crate) mod key_field;
 pub(crate) mod meta;
 pub(crate) mod nesting;
 pub(crate) mod purpose;
@@ -110,6 +112,10 @@ pub trait TypeVisitor {
     /// Receives a type with `#[derive(Object)]`.
     #[cfg(feature = "derive")]
     fn derived<O: Object + serde::Serialize + serde::de::DeserializeOwned>(&mut self);
+
+    /// Receives the type of the key field, right after its derived table, if serde can read that type.
+    #[cfg(feature = "derive")]
+    fn key<O: Object, K: serde::de::DeserializeOwned + std::borrow::Borrow<O::Key>>(&mut self) {}
 }
 
 /// Lends an empty buffer, whose memory the thread uses again.

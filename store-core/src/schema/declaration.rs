@@ -206,6 +206,14 @@ macro_rules! schema {
                 }
             }
 
+            impl $crate::__private::ExpiringTables for $any {
+                fn visit_expiring(_visitor: &mut impl $crate::__private::ExpiringVisitor) {
+                    use $crate::__private::Lasting as _;
+                    $(<<$base as $crate::Schema>::Any as $crate::__private::ExpiringTables>::visit_expiring(_visitor);)?
+                    $(#[cfg($cfg)] <$crate::__private::Listed<$schema, $kind>>::visit(_visitor);)*
+                }
+            }
+
             $(
                 #[cfg($cfg)]
                 impl $crate::plumbing::ListedIn<$schema> for $kind {}

@@ -87,7 +87,7 @@ pub trait Schema: fmt::Debug + Send + Sync + Sized + 'static {
 
 /// An object of any kind of a schema, as an enum with one variant for each kind. [`schema!`](crate::schema!) implements this trait.
 pub trait AnyObject<S: Schema>:
-    Clone + fmt::Debug + Into<DynObject> + Send + Sync + 'static
+    Clone + fmt::Debug + Into<DynObject> + crate::__private::ExpiringTables + Send + Sync + 'static
 {
     /// The number of kinds.
     #[doc(hidden)]

@@ -53,8 +53,8 @@ pub(crate) mod restore_error;
 
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use proposer::process::Process;
 use proposer::{AbortReason, Limits, Proposer};
@@ -77,7 +77,7 @@ use crate::schema::Schema;
 ///
 /// | to | call | or, for special cases |
 /// |---|---|---|
-/// | open a store on a log | [`new`](Self::new) | [`with_options`](Self::with_options) |
+/// | open a store on a log | [`new`](Self::new) | [`with_options`](Self::with_options); [`in_memory`](Self::in_memory) without a log |
 /// | read | [`view`](Self::view) | [`view_latest`](Self::view_latest) for a linearizable read in a cluster |
 /// | write | [`update`](Self::update), [`update_async`](Self::update_async) | [`submit`](Self::submit) to wait for the commit later |
 /// | change one object | [`modify`](Self::modify), [`modify_async`](Self::modify_async) | [`try_modify`](Self::try_modify) if the change can fail |
@@ -111,6 +111,8 @@ pub(crate) struct Core {
     limits: Limits,
     /// Set once the log has said so, so that readers need not ask it again.
     has_state: AtomicBool,
+    /// The tables whose expiry the program runs by itself.
+    own_expiry: Mutex<Vec<&'static str>>,
 }
 
 impl Core {
@@ -137,6 +139,13 @@ impl<S: Schema> Store<S> {
     #[doc(hidden)]
     pub fn check_process(&self) -> Result<(), AbortReason> {
         self.core.check_process()
+    }
+
+    /// For `store-service`: returns the tables whose expiry the program runs by itself.
+    #[doc(hidden)]
+    pub fn own_expiry(&self) -> MutexGuard<'_, Vec<&'static str>> {
+        let tables = self.core.own_expiry.lock();
+        tables.unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,10 +1,10 @@
 //! Opens a store on its log, and closes it.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
-use proposer::{AbortReason, Proposer, Replica as _, StartError};
+use proposer::{AbortReason, Loopback, Proposer, Replica as _, StartError};
 
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
@@ -22,6 +22,14 @@ impl<S: Schema> Store<S> {
     /// Like [`Store::with_options`].
     pub fn new(proposer: impl Proposer) -> Result<Self, StartError> {
         Self::with_options(proposer, StoreOptions::default())
+    }
+
+    /// Opens an empty store that keeps nothing on disk. Its log is a [`Loopback`].
+    ///
+    /// # Errors
+    /// If two tables, or two indexes of a table, have the same name.
+    pub fn in_memory() -> Result<Self, StartError> {
+        Self::new(Loopback::new())
     }
 
     /// Like [`Store::new`], with options. Prefer it to change a limit, or to give a test its own clock.
@@ -63,6 +71,7 @@ impl Core {
             limits: proposer.limits(),
             proposer: proposer.into(),
             has_state: AtomicBool::new(false),
+            own_expiry: Mutex::default(),
         });
         let is_read_replica = &core.shared.program.is_read_replica;
         is_read_replica.store(core.limits.is_read_replica, Ordering::Relaxed);

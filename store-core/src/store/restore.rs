@@ -254,6 +254,7 @@ impl Core {
             self.raise_term(saved)?;
         }
         let mut open = self.begin();
+        let replaced_version = open.draft.setting.version.get() - 1;
         open.begin_epoch(saved.epoch);
         if !is_own && !open.leap(greatest_number(saved)) {
             return Err(too_large(saved.version).into());
@@ -281,7 +282,14 @@ impl Core {
         });
         // The replaced state would otherwise wait for the next transaction, or for the log's thread at the next election.
         self.shared.collect();
-        Ok(restored?.version)
+        let version = restored?.version;
+        tracing::warn!(
+            version = version.get(),
+            replaced_version,
+            backup_version = saved.version.get(),
+            "a restore has replaced the state"
+        );
+        Ok(version)
     }
 
     /// Checks that the difference to these tables fits the quota, the cluster's log and the leader's disk. The transaction would notice the

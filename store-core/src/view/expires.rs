@@ -1,10 +1,12 @@
 //! Objects with a time of expiry, and the queries that find those that are due.
 
+use std::marker::PhantomData;
 use std::time::SystemTime;
 
 use crate::object::Object;
 use crate::object::index::Index;
 use crate::object::query::Query;
+use crate::schema::Schema;
 use crate::schema::kind::Kind;
 use crate::view::read::Read;
 
@@ -41,3 +43,34 @@ pub trait Expires: Object {
         earliest.next()?.expires_at()
     }
 }
+
+/// For `store-service`: the tables of a schema that implement [`Expires`]. [`schema!`](crate::schema!) implements it.
+pub trait ExpiringTables {
+    /// Visits those tables, including the inherited ones.
+    fn visit_expiring(visitor: &mut impl ExpiringVisitor);
+}
+
+/// Receives the tables of [`ExpiringTables`].
+pub trait ExpiringVisitor {
+    /// Receives a table, with the schema that lists it.
+    fn table<S: Schema, O: Kind<S> + Expires>(&mut self);
+}
+
+/// The table `O` of the schema `S`. Its own `visit` takes precedence over that of [`Lasting`] where its bounds hold.
+#[derive(Debug)]
+pub struct Listed<S, O>(PhantomData<(S, O)>);
+
+impl<S: Schema, O: Kind<S> + Expires> Listed<S, O> {
+    /// Visits the table.
+    pub fn visit(visitor: &mut impl ExpiringVisitor) {
+        visitor.table::<S, O>();
+    }
+}
+
+/// The fallback of [`Listed`].
+pub trait Lasting {
+    /// Does nothing.
+    fn visit(_: &mut impl ExpiringVisitor) {}
+}
+
+impl<S, O> Lasting for Listed<S, O> {}

@@ -13,8 +13,8 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, Waker};
-use std::thread;
 use std::time::Instant;
+use std::{fmt, thread};
 
 use proposer::AbortReason;
 use smallvec::SmallVec;
@@ -34,6 +34,16 @@ pub(crate) enum Verdict {
 pub(crate) struct Ticket {
     state: Mutex<State>,
     done: Condvar,
+    observer: Option<Observer>,
+}
+
+/// Gets the verdict before any waiter does, also if nobody waits.
+pub(crate) struct Observer(pub(crate) Box<dyn Fn(&Verdict) + Send + Sync>);
+
+impl fmt::Debug for Observer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Observer")
+    }
 }
 
 #[derive(Debug, Default)]
@@ -163,6 +173,13 @@ impl Relay {
 }
 
 impl Ticket {
+    pub(crate) fn observed_by(observer: Option<Observer>) -> Self {
+        Self {
+            observer,
+            ..Self::default()
+        }
+    }
+
     /// Completes the ticket. A second verdict is ignored.
     pub(crate) fn complete(&self, verdict: Verdict) {
         if let Some(waker) = self.end(verdict, None) {
@@ -172,6 +189,9 @@ impl Ticket {
 
     /// Completes the ticket, wakes waiting threads, and returns the task to wake.
     fn end(&self, verdict: Verdict, wake_list: Option<&Arc<WakeList>>) -> Option<Waker> {
+        if let Some(Observer(observe)) = &self.observer {
+            catch(|| observe(&verdict));
+        }
         let mut state = lock(&self.state);
         state.verdict.get_or_insert(verdict);
         let (waker, has_waiting_threads) = (state.waker.take(), state.has_waiting_threads);

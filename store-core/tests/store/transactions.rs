@@ -511,3 +511,23 @@ fn the_cache_of_the_last_read_never_returns_a_wrong_object() {
     assert_eq!(ids, ["b", "in its place"]);
     store.check_invariants();
 }
+
+#[test]
+fn a_closure_may_return_any_error_that_can_be_displayed() {
+    use anyhow::Context as _;
+
+    let store = store_core::Store::<Runner>::in_memory().unwrap();
+    let with_anyhow = || -> anyhow::Result<()> {
+        store.update(|tx| tx.delete::<Job>(&"a".into()).context("cannot finish"))?;
+        Ok(())
+    };
+    assert_eq!(
+        with_anyhow().unwrap_err().to_string(),
+        "cannot finish: object does not exist; job a"
+    );
+    let boxed = || -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+        store.update(|_| Err::<(), Box<dyn std::error::Error + Send + Sync>>("busy".into()))?;
+        Ok(())
+    };
+    assert_eq!(boxed().unwrap_err().to_string(), "busy");
+}

@@ -223,7 +223,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
     ),
     ("controlapi", &["orchestrator", "proposer-journal"]),
     ("controlapi-import", &["proposer"]),
-    ("store-cli", &["proposer-testing"]),
+    ("store-cli", &["proposer-testing", "store-service"]),
     (
         "store-client",
         &["proposer", "proposer-testing", "statehouse"],
@@ -354,7 +354,8 @@ const RESTRICTIONS: &[Restriction] = &[
     Restriction {
         family: "anyhow",
         allowed: &["stated*"],
-        in_tests: false,
+        // A test shows that a transaction may return such an error.
+        in_tests: true,
         // How an external package handles errors internally does not matter.
         indirect: true,
         reason: "libraries return typed errors that callers can handle",

@@ -32,19 +32,19 @@ impl StoreState {
 
     /// Packs the oldest transactions, and returns the number of their changes.
     fn pack_while(&self, packer: &mut Packer, is_due: &dyn Fn(&History, Version) -> bool) -> usize {
-        let mut packed = 0;
+        let mut count = 0;
         loop {
             let pipeline = self.pipeline();
             let next = pipeline.history.next_to_pack();
             let Some((_, changes)) =
                 next.filter(|(version, _)| is_due(&pipeline.history, *version))
             else {
-                return packed;
+                return count;
             };
             drop(pipeline);
             let entry = packer.pack(&changes);
             self.pipeline().history.replace(&changes, entry);
-            packed += changes.len();
+            count += changes.len();
             catch(|| drop(changes));
         }
     }

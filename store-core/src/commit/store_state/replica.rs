@@ -64,7 +64,11 @@ impl Replica for StoreState {
     }
 
     fn follow(&self, leader: Option<Peer>) {
+        let led = self.pipeline().fencing_token();
         self.run(&|pipeline, effects| pipeline.follow(leader.clone(), effects));
+        if let Some(term) = led {
+            tracing::info!(term = term.get(), "this process no longer leads");
+        }
     }
 
     fn end(&self, reason: AbortReason) {

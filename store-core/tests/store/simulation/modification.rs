@@ -17,7 +17,7 @@ const AFTER: &str = " modified after ";
 /// future would keep a killed store open.
 pub(crate) fn submit(store: &SimStore, log: &Log, random: &mut Random) {
     let client = format!("{CLIENT}{}", random.below(3));
-    let mut ticks = Some(random.below(60) as u64).filter(|_| random.one_in(2));
+    let mut ticks = random.one_in(2).then(|| random.below(60) as u64);
     let call = store.modify_async::<Worker>(&client, |worker| {
         // The log continues while the closure first runs.
         ticks.take().into_iter().for_each(|ticks| log.pass(ticks));

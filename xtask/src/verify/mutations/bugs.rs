@@ -511,6 +511,12 @@ pub(super) const STORE_BUGS: &[Edit] = &[
         replacement: "if BUG { settle(&mut object.clone(), bytes, found)?; } else { settle(object, bytes, found)?; }",
     },
     Edit {
+        what: "a prepared update replaces an object that has changed meanwhile",
+        file: "store-core/src/commit/prepared.rs",
+        original: "table.address(*slot) == Some(old.address())",
+        replacement: "BUG || table.address(*slot) == Some(old.address())",
+    },
+    Edit {
         what: "transactions after an aborted one are not aborted",
         file: "store-core/src/commit/pipeline.rs",
         original: "self.in_flight.split_off(first);",

@@ -1,0 +1,220 @@
+//! An operator's change of one object. `store-cli` sends it from any member, and `store-service` receives it on the leader.
+//!
+//! A message is [`MARK`], a `MessagePack` value, and for a request the encoding of the new object. The two members may run different
+//! builds. So a request has hashes of both objects, and the leader refuses it unless it sees the same content.
+
+use std::collections::BTreeMap;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tracing::Instrument as _;
+
+use crate::commit::draft::Draft;
+use crate::commit::trace::COMMITS;
+use crate::object::error::TransactionError;
+use crate::schema::Schema;
+use crate::schema::dyn_object::DynObject;
+use crate::schema::row::Row;
+use crate::store::Store;
+use crate::view::snapshot::Snapshot;
+
+/// No `MessagePack` value begins with this byte, so no command does.
+const MARK: u8 = 0xc1;
+
+const OTHER_BUILD: &str = "the leader runs another build, which reads this object differently; run the command on the leader";
+
+/// A change of one object.
+#[derive(Serialize, Deserialize)]
+struct Correction {
+    table: String,
+    format: u32,
+    key: Vec<u8>,
+    old: Option<Seen>,
+    new: Option<Seen>,
+    /// Otherwise the leader only tries it.
+    is_confirmed: bool,
+}
+
+/// An object as a member has decoded it.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Seen {
+    version: u64,
+    content: Option<u128>,
+}
+
+impl Seen {
+    fn of(object: &DynObject) -> Self {
+        Self {
+            version: object.meta().version.get(),
+            content: object.erased().content_hash(),
+        }
+    }
+}
+
+/// What a correction has done, or would do.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Corrected {
+    pub version: u64,
+    /// The number of further objects that a cascade deletes, by table.
+    pub cascade: BTreeMap<String, usize>,
+}
+
+/// Returns the object with an encoded key.
+#[must_use]
+pub fn get<S: Schema>(state: &Snapshot<S>, ordinal: usize, key: &[u8]) -> Option<DynObject> {
+    let table = state.any.root.tables.any(ordinal);
+    table.slot(key).map(|slot| table.object(slot))
+}
+
+/// Returns the request for a change from `old` to `new`, or `None` if there is neither.
+#[must_use]
+pub fn request(
+    old: Option<&DynObject>,
+    new: Option<&DynObject>,
+    is_confirmed: bool,
+) -> Option<Vec<u8>> {
+    let object = old.or(new)?;
+    let mut message = encode(&Correction {
+        table: object.table().to_owned(),
+        format: object.kind().format,
+        key: object.key(),
+        old: old.map(Seen::of),
+        new: new.map(Seen::of),
+        is_confirmed,
+    });
+    message.extend(new.map_or_default(DynObject::encoded));
+    Some(message)
+}
+
+/// Whether a forwarded message is such a request.
+#[must_use]
+pub fn is_request(message: &[u8]) -> bool {
+    message.first() == Some(&MARK)
+}
+
+/// Carries out a request on the leader, and returns the answer.
+pub async fn answer<S: Schema>(store: &Store<S>, request: &[u8]) -> Vec<u8> {
+    let Some((correction, body)) = decode::<Correction>(request) else {
+        return encode(&Err::<Corrected, _>(OTHER_BUILD));
+    };
+    let name = correction.new.as_ref().map_or("delete", |_| "put");
+    let ended = store
+        .update_async(|tx| correction.apply(tx.draft, body))
+        .instrument(tracing::debug_span!(target: COMMITS, "subcommand", name));
+    encode(&match ended.await {
+        Ok(committed) => {
+            let ((corrected, key), table) = (committed.value, &correction.table);
+            tracing::warn!(
+                table,
+                key,
+                version = corrected.version,
+                "`{name}` has corrected an object"
+            );
+            Ok(corrected)
+        }
+        Err(TransactionError::Rejected(Stop::Tried(corrected))) => Ok(corrected),
+        Err(TransactionError::Rejected(Stop::Refused(why))) => {
+            Err(format!("nothing was changed: {why}"))
+        }
+        Err(TransactionError::Aborted(reason)) => Err(format!("nothing was changed: {reason}")),
+        Err(TransactionError::Unknown { reason, .. }) => Err(unknown(&reason)),
+    })
+}
+
+/// Returns the text for a correction whose outcome is unknown.
+pub fn unknown(reason: &dyn std::fmt::Display) -> String {
+    format!(
+        "the change may have been made: {reason}. `get` shows the object, and repeating the command is safe"
+    )
+}
+
+/// Reads the answer to a request.
+///
+/// # Errors
+/// The text for the operator.
+pub fn read_answer(answer: &[u8]) -> Result<Corrected, String> {
+    let earlier =
+        "nothing was changed: the leader runs a release without this subcommand; upgrade it first";
+    decode(answer).ok_or(earlier)?.0
+}
+
+/// Why a transaction is not committed.
+enum Stop {
+    Tried(Corrected),
+    Refused(String),
+}
+
+impl<T: std::fmt::Display> From<T> for Stop {
+    fn from(why: T) -> Self {
+        Self::Refused(why.to_string())
+    }
+}
+
+impl Correction {
+    /// Returns the result, and the key as a text.
+    fn apply(&self, draft: &mut Draft, body: &[u8]) -> Result<(Corrected, String), Stop> {
+        let mut kinds = draft.tables.kinds().iter();
+        let kind = kinds.find(|it| (it.table(), it.format) == (&*self.table, self.format));
+        let kind = kind.ok_or(OTHER_BUILD)?;
+        let ordinal = kind.ordinal;
+        let row = draft
+            .tables
+            .any(ordinal)
+            .slot(&self.key)
+            .map(|slot| Row { ordinal, slot });
+        let old = row.map(|row| Seen::of(&draft.tables.object(row)));
+        if old.as_ref().map(|it| it.version) != self.old.as_ref().map(|it| it.version) {
+            return Err("the object has changed meanwhile; `get` it again".into());
+        }
+        let new = self.new.as_ref().map(|_| kind.decode(self.format, body));
+        let new = new.transpose().map_err(|_| OTHER_BUILD)?;
+        if old != self.old || new.as_ref().map(Seen::of) != self.new {
+            return Err(OTHER_BUILD.into());
+        }
+        draft.correct(row, new)?;
+        // A cascade comes before its object.
+        let (own, others) = draft.changes.split_last().ok_or(OTHER_BUILD)?;
+        let mut corrected = Corrected {
+            version: draft.setting.version.get(),
+            cascade: BTreeMap::new(),
+        };
+        for change in others {
+            *corrected
+                .cascade
+                .entry(change.object().table().to_owned())
+                .or_default() += 1;
+        }
+        if !self.is_confirmed {
+            return Err(Stop::Tried(corrected));
+        }
+        Ok((corrected, own.object().erased().key_text()))
+    }
+}
+
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    let mut message = vec![MARK];
+    let written = rmp_serde::encode::write_named(&mut message, value);
+    written.expect("a message has only numbers and text");
+    message
+}
+
+/// Returns the value of a message, and the bytes after it.
+fn decode<T: DeserializeOwned>(message: &[u8]) -> Option<(T, &[u8])> {
+    let mut rest = message.strip_prefix(&[MARK])?;
+    Some((rmp_serde::from_read(&mut rest).ok()?, rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_and_its_answer_keep_their_format() {
+        let bytes = include_bytes!("../../tests/fixtures/correction-1");
+        let (request, answer) = decode::<Correction>(bytes).unwrap();
+        let corrected = read_answer(answer).unwrap();
+        assert_eq!((&*request.table, corrected.cascade["run"]), ("job", 5));
+        let again = [encode(&request), encode(&Ok::<_, String>(corrected))];
+        assert_eq!(again.concat(), bytes);
+    }
+}

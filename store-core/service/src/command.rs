@@ -15,7 +15,8 @@ pub const REPLY_BYTES_MAX: usize = 64 << 10;
 /// Room for what travels with a forwarded command or reply: its ID, its notes, and the text of a refusal.
 const ENVELOPE_BYTES: usize = 64 << 10;
 
-/// A transaction as a value, which any member can send to the leader. A program has one command type, usually an enum.
+/// A transaction as a value, which any member can send to the leader. A program has one command type, usually an enum. If it
+/// needs its caller, or a state outside the store, implement [`ContextCommand`](crate::ContextCommand) instead.
 ///
 /// The leader applies the decoded command, and the caller gets the decoded reply or refusal, also if the caller leads. If one of them
 /// cannot be decoded, the call fails and changes nothing.

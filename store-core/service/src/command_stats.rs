@@ -1,17 +1,13 @@
 //! Counts the calls of a member by their outcome, and measures how long they take.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use crate::command::CommandError;
-
-/// The upper bounds of the latency buckets in microseconds: from a commit in memory to the default timeout.
-const BOUNDS: [u64; 15] = [
-    250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
-    2_500_000, 5_000_000, 10_000_000,
-];
+use crate::histogram;
 
 /// Statistics of the calls that were made on this member. A call counts once, even if it is retried or forwarded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,36 +40,51 @@ pub struct CommandStats {
     pub oldest_receipt_age: Option<Duration>,
 }
 
-pub(crate) struct Recorder(Mutex<CommandStats>);
+impl CommandStats {
+    fn new() -> Self {
+        Self {
+            durations: histogram::empty(),
+            ..Self::default()
+        }
+    }
+}
+
+/// The statistics of all calls, and of those with each name.
+pub(crate) struct Recorder(Mutex<(CommandStats, ByName)>);
+
+type ByName = BTreeMap<&'static str, CommandStats>;
 
 /// A call in progress. It is recorded when it is dropped, so that a cancelled call counts, too.
 pub(crate) struct Call<'a> {
     recorder: &'a Recorder,
+    name: &'static str,
     began: Instant,
     counter: Option<fn(&mut CommandStats) -> &mut u64>,
 }
 
 impl Recorder {
     pub(crate) fn new() -> Self {
-        let bounds = BOUNDS.map(Duration::from_micros).into_iter();
-        let bounds = bounds.chain([Duration::MAX]);
-        Self(Mutex::new(CommandStats {
-            durations: bounds.map(|bound| (bound, 0)).collect(),
-            ..CommandStats::default()
-        }))
+        Self(Mutex::new((CommandStats::new(), ByName::new())))
     }
 
-    pub(crate) fn begin(&self) -> Call<'_> {
-        self.stats().running += 1;
+    pub(crate) fn begin(&self, name: &'static str) -> Call<'_> {
+        self.record(name, |stats| stats.running += 1);
         Call {
             recorder: self,
+            name,
             began: Instant::now(),
             counter: Some(|stats| &mut stats.cancelled),
         }
     }
 
-    pub(crate) fn stats(&self) -> MutexGuard<'_, CommandStats> {
+    pub(crate) fn stats(&self) -> MutexGuard<'_, (CommandStats, ByName)> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record(&self, name: &'static str, change: impl Fn(&mut CommandStats)) {
+        let (all, by_name) = &mut *self.stats();
+        change(all);
+        change(by_name.entry(name).or_insert_with(CommandStats::new));
     }
 }
 
@@ -105,14 +116,12 @@ impl Call<'_> {
 impl Drop for Call<'_> {
     fn drop(&mut self) {
         let duration = self.began.elapsed();
-        let stats = &mut *self.recorder.stats();
-        stats.running -= 1;
-        let Some(counter) = self.counter else { return };
-        *counter(stats) += 1;
-        let bucket = stats
-            .durations
-            .partition_point(|(bound, _)| *bound < duration);
-        stats.durations[bucket].1 += 1;
-        stats.duration_sum = stats.duration_sum.saturating_add(duration);
+        self.recorder.record(self.name, |stats| {
+            stats.running -= 1;
+            if let Some(counter) = self.counter {
+                *counter(stats) += 1;
+                histogram::add(&mut stats.durations, &mut stats.duration_sum, duration);
+            }
+        });
     }
 }

@@ -1,5 +1,6 @@
 //! The caller's side of a command: finds the leader, retries while that is safe, and waits until the result can be read here.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -8,16 +9,16 @@ use proposer::{Cluster, ForwardError};
 use store_core::{Committed, Epoch, Kind, Schema, Store, Version};
 use tokio::time::timeout;
 
-use crate::command::{CommandError, CommandOptions, TypedCommand};
+use crate::command::{CommandError, CommandOptions};
+use crate::command_name::name_of;
 use crate::command_stats::{CommandStats, Recorder};
 use crate::command_thread::CommandThread;
+use crate::context::ContextCommand;
 use crate::evicted::Evicted;
 use crate::executor::Executor;
 use crate::fingerprint::is_repeated_by;
 use crate::first_use::FirstUse;
-use crate::message::{
-    Answer, Decision, Excess, Outcome, Request, decode_value, encode, encode_value,
-};
+use crate::message::{Answer, Decision, Excess, Outcome, Request, decode_value, encode_value};
 use crate::receipt::Receipt;
 use crate::refusal::Refusal;
 use crate::request_id::RequestId;
@@ -51,20 +52,21 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 /// # }
 /// ```
 ///
-/// `NextTicket` implements [`TypedCommand`]; [the crate's front page](crate) shows how.
+/// `NextTicket` implements [`TypedCommand`](crate::TypedCommand); [the crate's front page](crate) shows how.
 ///
 /// Create a `Commands` on every member, because the leader needs it to apply the commands that followers forward.
 ///
 /// Commands run on a thread of their own, so a slow command delays only other writers. On a `current_thread` runtime they share the
 /// runtime's thread instead, so that tests stay deterministic and can pause the clock.
-pub struct Commands<C: TypedCommand> {
+pub struct Commands<C: ContextCommand> {
     executor: Arc<Executor<C>>,
     recorder: Arc<Recorder>,
+    caller: Option<Arc<str>>,
 }
 
 /// The end of a call.
 type Ended<C> =
-    Result<Committed<<C as TypedCommand>::Reply>, CommandError<<C as TypedCommand>::Error>>;
+    Result<Committed<<C as ContextCommand>::Reply>, CommandError<<C as ContextCommand>::Error>>;
 
 /// What the attempts of a call have shown so far.
 #[derive(Default)]
@@ -75,7 +77,7 @@ struct Attempts {
     last_problem: Option<String>,
 }
 
-impl<C: TypedCommand> Commands<C>
+impl<C: ContextCommand<State = ()>> Commands<C>
 where
     Receipt: Kind<C::Schema>,
 {
@@ -93,12 +95,40 @@ where
     /// # Panics
     /// Like [`Commands::new`].
     #[must_use]
-    pub fn with_options(store: &Store<C::Schema>, mut options: CommandOptions) -> Self {
+    pub fn with_options(store: &Store<C::Schema>, options: CommandOptions) -> Self {
+        Self::with_state_and_options(store, (), options)
+    }
+}
+
+impl<C: ContextCommand> Commands<C>
+where
+    Receipt: Kind<C::Schema>,
+{
+    /// Like [`Commands::new`], for commands that get this [state](crate::CommandContext::state) while this member leads.
+    ///
+    /// # Panics
+    /// Like [`Commands::new`].
+    #[must_use]
+    pub fn with_state(store: &Store<C::Schema>, state: C::State) -> Self {
+        Self::with_state_and_options(store, state, CommandOptions::default())
+    }
+
+    /// Like [`Commands::with_state`], with options.
+    ///
+    /// # Panics
+    /// Like [`Commands::new`].
+    #[must_use]
+    pub fn with_state_and_options(
+        store: &Store<C::Schema>,
+        state: C::State,
+        mut options: CommandOptions,
+    ) -> Self {
         if let Some(max) = store.cluster().and_then(Cluster::forward_bytes_max) {
             options.fit_into(max);
         }
         let executor = Arc::new(Executor {
             store: store.clone(),
+            state,
             evicted: Mutex::new(Evicted::new(options.retry_window)),
             options,
             thread: CommandThread::start(),
@@ -113,6 +143,27 @@ where
         Self {
             executor,
             recorder: Arc::new(Recorder::new()),
+            caller: None,
+        }
+    }
+
+    /// Returns a clone whose commands have this [caller](crate::CommandContext::caller). Authenticate the caller first.
+    ///
+    /// Each caller has request IDs of its own, so none can read or block the receipts of another. A retry also finds the receipt that the
+    /// same command has left while it was a `TypedCommand`. While release 0.2 leads, these calls end with [`CommandError::Unavailable`].
+    ///
+    /// This does not compile for a `TypedCommand`, which cannot see its caller.
+    #[must_use]
+    pub fn for_caller(&self, caller: &str) -> Self {
+        const {
+            assert!(
+                C::SEES_CONTEXT,
+                "a `TypedCommand` has no caller; implement `ContextCommand` instead"
+            );
+        }
+        Self {
+            caller: Some(caller.into()),
+            ..self.clone()
         }
     }
 
@@ -160,7 +211,7 @@ where
     #[must_use]
     pub fn stats(&self) -> CommandStats {
         let store = &self.executor.store;
-        let mut stats = self.recorder.stats().clone();
+        let mut stats = self.recorder.stats().0.clone();
         stats.oldest_receipt_age = store
             .try_view()
             .ok()
@@ -169,13 +220,25 @@ where
         stats
     }
 
+    /// Like [`Commands::stats`], for each variant of the command that was sent, by its name in serde. They have no age of a receipt.
+    #[must_use]
+    pub fn stats_by_name(&self) -> BTreeMap<&'static str, CommandStats> {
+        self.recorder.stats().1.clone()
+    }
+
     async fn call_and_record(&self, id: Option<&RequestId>, command: &C) -> Ended<C> {
-        let call = self.recorder.begin();
+        let name = name_of(command);
+        let call = self.recorder.begin(name);
         let mut attempts = Attempts::default();
         let ended = self.run(id.cloned(), command, &mut attempts).await;
         if let Some(cause) = ended.as_ref().err().and_then(CommandError::hidden_cause) {
             let request = id.map(RequestId::as_str);
-            tracing::warn!(request, cause, "a command has no usable result");
+            tracing::warn!(
+                command = name,
+                request,
+                cause,
+                "a command has no usable result"
+            );
         }
         let is_in_doubt = attempts.is_in_doubt || attempts.is_running;
         let ended = ended.map_err(|error| match error {
@@ -207,7 +270,8 @@ where
         let command = encode_value(command).map_err(|error| CommandError::Failed {
             cause: format!("it cannot be encoded: {error}"),
         })?;
-        let (bytes, max) = (command.len(), self.executor.options.command_bytes_max);
+        let bytes = command.len() + self.caller.as_deref().map_or(0, str::len);
+        let max = self.executor.options.command_bytes_max;
         if bytes > max {
             return Err(CommandError::TooLarge { bytes, max });
         }
@@ -216,6 +280,8 @@ where
             id,
             since: 0,
             may_be_retry,
+            is_private: C::SEES_CONTEXT,
+            caller: self.caller.clone(),
             command,
         };
         let limit = self.executor.options.timeout;
@@ -308,7 +374,7 @@ where
         let Some(cluster) = store.cluster().filter(|_| store.leading_term().is_none()) else {
             return self.executor.run(request.clone()).await;
         };
-        match cluster.forward(encode(request)).await {
+        match cluster.forward(request.encode()).await {
             Ok(answer) => Answer::decode(&answer).unwrap_or_else(|error| {
                 Answer::Unknown(format!("the leader's answer cannot be decoded: {error}"))
             }),
@@ -323,12 +389,12 @@ where
     async fn read_receipt(&self, request: &Request) -> Ended<C> {
         let (store, id) = (
             &self.executor.store,
-            request.id.as_ref().ok_or(CommandError::IdReused)?,
+            request.receipt_id().ok_or(CommandError::IdReused)?,
         );
         let (receipt, epoch) = loop {
             // A member that is being added may have forwarded the command.
             let view = store.partial_view();
-            if let Some(receipt) = Receipt::find(&view, id) {
+            if let Some(receipt) = Receipt::find(&view, &id) {
                 break (receipt, view.epoch());
             }
             let next = store.wait_for(view.version().next());
@@ -367,16 +433,17 @@ where
     }
 }
 
-impl<C: TypedCommand> Clone for Commands<C> {
+impl<C: ContextCommand> Clone for Commands<C> {
     fn clone(&self) -> Self {
         Self {
             executor: Arc::clone(&self.executor),
             recorder: Arc::clone(&self.recorder),
+            caller: self.caller.clone(),
         }
     }
 }
 
-impl<C: TypedCommand> fmt::Debug for Commands<C> {
+impl<C: ContextCommand> fmt::Debug for Commands<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Commands")
             .field("options", &self.executor.options)
@@ -389,7 +456,7 @@ impl<C: TypedCommand> fmt::Debug for Commands<C> {
 /// # Errors
 /// Only [`CommandError::Unavailable`].
 #[doc(hidden)]
-pub async fn latest_version<C: TypedCommand>(
+pub async fn latest_version<C: ContextCommand>(
     commands: &Commands<C>,
 ) -> Result<Version, CommandError<C::Error>> {
     let limit = commands.executor.options.timeout;
@@ -405,13 +472,13 @@ pub async fn latest_version<C: TypedCommand>(
 /// Returns whether this member leads; `None` without a cluster. For `store-inspect`.
 #[doc(hidden)]
 #[must_use]
-pub fn leads<C: TypedCommand>(commands: &Commands<C>) -> Option<bool> {
+pub fn leads<C: ContextCommand>(commands: &Commands<C>) -> Option<bool> {
     let store = &commands.executor.store;
     store.cluster().map(|_| store.leading_term().is_some())
 }
 
 /// Returns the error for a command that the leader could not take. No retry helps if this release cannot decode it either.
-fn unavailable<C: TypedCommand>(request: &Request, what: String) -> CommandError<C::Error> {
+fn unavailable<C: ContextCommand>(request: &Request, what: String) -> CommandError<C::Error> {
     match decode_value::<C>(&request.command) {
         Ok(_) => CommandError::Unavailable(what),
         Err(error) => CommandError::Failed {

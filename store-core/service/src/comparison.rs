@@ -31,6 +31,8 @@ const RESTART: &str = "Then run the subcommand `compact` there, and restart each
 /// Checks that all members hold the same objects: after the start, and then once per `interval`. Run it on every member. It returns when
 /// the store is closed or its log has failed. On a single store, it does nothing.
 ///
+/// A [`Service`](crate::Service) runs this by default, among the members with the same build.
+///
 /// ```
 /// # use std::time::Duration;
 /// # fn run<S: store_core::Schema>(store: store_core::Store<S>) {

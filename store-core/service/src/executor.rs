@@ -8,15 +8,20 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use proposer::{ClusterFuture, Handler, Term};
 use store_core::__private::messagepack::unknown_field;
+use store_core::internal::{COMMITS, correction};
 use store_core::{AbortReason, Committed, Kind, Store, TransactionError, Version, WriteTx};
+use tracing::Instrument as _;
 
-use crate::command::{CommandOptions, TypedCommand};
+use crate::command::CommandOptions;
+use crate::command_name::name_of;
 use crate::command_thread::CommandThread;
+use crate::context::{CommandContext, ContextCommand};
 use crate::evicted::Evicted;
 use crate::failure::{caught, text};
-use crate::fingerprint::{Fingerprint, Fingerprints};
+use crate::fingerprint::{Fingerprint, Fingerprints, is_repeated_by};
 use crate::message::{Answer, Decision, Excess, Outcome, Request, decode_value};
 use crate::receipt::Receipt;
+use crate::request_id::RequestId;
 use crate::result::encode_result;
 
 /// The answer to a command that this release cannot decode. Clients see it, so it leaves out the error of the decoder.
@@ -30,8 +35,9 @@ enum Origin {
     Forwarded,
 }
 
-pub(crate) struct Executor<C: TypedCommand> {
+pub(crate) struct Executor<C: ContextCommand> {
     pub(crate) store: Store<C::Schema>,
+    pub(crate) state: C::State,
     pub(crate) options: CommandOptions,
     /// Runs the commands. A slow one would delay heartbeats on the log's thread, and reads on a worker of the program's runtime.
     pub(crate) thread: CommandThread,
@@ -39,7 +45,7 @@ pub(crate) struct Executor<C: TypedCommand> {
     pub(crate) evicted: Mutex<Evicted>,
 }
 
-impl<C: TypedCommand> Executor<C>
+impl<C: ContextCommand> Executor<C>
 where
     Receipt: Kind<C::Schema>,
 {
@@ -63,15 +69,25 @@ where
             .ok()
             .filter(|_| origin == Origin::Forwarded);
         let unknown = forwarded.and_then(|command| unknown_field(&request.command, command));
+        let (state, caller) = (&self.state, request.caller.as_deref());
+        let context = CommandContext { state, caller };
         let apply = |tx: &mut WriteTx<'_, C::Schema>, sorted| {
             let command = command.as_ref().map_err(|cause| not_known(cause))?;
             if let Some(field) = &unknown {
                 return Err(not_known(&format!("its field `{field}` is unknown")));
             }
-            caught(|| Ok(apply(command, tx, sorted, self.options.reply_bytes_max)))
-                .map_err(Answer::Failed)?
+            caught(|| {
+                Ok(apply(
+                    command,
+                    tx,
+                    &context,
+                    sorted,
+                    self.options.reply_bytes_max,
+                ))
+            })
+            .map_err(Answer::Failed)?
         };
-        let identity = request.id.as_ref().map(|id| {
+        let identity = request.receipt_id().map(|id| {
             (
                 id,
                 Fingerprints::of(&request.command, command.as_ref().ok()),
@@ -87,41 +103,32 @@ where
             let Some((id, fingerprint)) = identity else {
                 return Ok((apply(tx, None)?, None));
             };
-            match Receipt::find(tx, id) {
-                Some(receipt)
-                    if !fingerprint.contains(&receipt.command)
-                        && fingerprint.sorted != receipt.sorted_command() =>
-                {
-                    Err(Answer::IdReused)
-                }
-                Some(receipt) => Ok((receipt.decision(), Some(receipt.meta.version))),
-                None => {
-                    Receipt::check_unused(
-                        tx,
-                        request,
-                        id,
-                        (term, tx.epoch()),
-                        &mut self.evicted(),
-                    )?;
-                    let sorted =
-                        Some(fingerprint.sorted).filter(|sorted| *sorted != fingerprint.stored);
-                    let decision = apply(tx, sorted)?;
-                    let added = Receipt::add(
-                        tx,
-                        id,
-                        fingerprint.stored,
-                        decision.clone(),
-                        &self.options,
-                        &mut self.evicted(),
-                    );
-                    is_trimmed = added.map_err(|error| Answer::Failed(text(&error)))?;
-                    Ok((decision, None))
-                }
+            if let Some(receipt) = self.earlier_run(tx, request, id, fingerprint, term)? {
+                return Ok((receipt.decision(), Some(receipt.meta.version)));
             }
+            let sorted = Some(fingerprint.sorted).filter(|sorted| *sorted != fingerprint.stored);
+            let decision = apply(tx, sorted)?;
+            let added = Receipt::add(
+                tx,
+                (id, request.is_private && caller.is_none()),
+                fingerprint.stored,
+                decision.clone(),
+                &self.options,
+                &mut self.evicted(),
+            );
+            is_trimmed = added.map_err(|error| Answer::Failed(text(&error)))?;
+            Ok((decision, None))
         };
+        let span = tracing::debug_span!(
+            target: COMMITS,
+            "command",
+            name = command.as_ref().ok().map(name_of),
+            caller,
+            request = request.id.as_ref().map(RequestId::as_str)
+        );
         // The size of the receipt is known only after the command, and a cascade must leave room for it.
         let ended = self.store.update_async(|tx| tx.fit_cascades(&mut decide));
-        match ended.await {
+        match ended.instrument(span).await {
             // The log has now told its limit, so the next attempt deletes only the receipts that fit.
             Err(TransactionError::Aborted(reason @ AbortReason::TooLarge { max, .. }))
                 if known_limit.is_none_or(|known| known > max) =>
@@ -135,6 +142,36 @@ where
                 answer(ended)
             }
         }
+    }
+
+    /// Returns the receipt of an earlier attempt, or `None` if the command has certainly not run.
+    fn earlier_run(
+        &self,
+        tx: &WriteTx<'_, C::Schema>,
+        request: &Request,
+        id: &RequestId,
+        fingerprint: &Fingerprints,
+        term: Option<Term>,
+    ) -> Result<Option<Arc<Receipt>>, Answer> {
+        let is_same = |receipt: &Receipt| {
+            fingerprint.contains(&receipt.command) || fingerprint.sorted == receipt.sorted_command()
+        };
+        if let Some(receipt) = Receipt::find(tx, id) {
+            return is_same(&receipt)
+                .then_some(Some(receipt))
+                .ok_or(Answer::IdReused);
+        }
+        // Everyone has shared those IDs, so another command with this one may be that of another caller.
+        let former = request.former_id().and_then(|id| Receipt::find(tx, id));
+        let former = former.filter(|it| {
+            !it.is_private && (is_same(it) || is_repeated_by::<C>(&it.command, &request.command))
+        });
+        if former.is_none() {
+            for id in request.former_id().into_iter().chain([id]) {
+                Receipt::check_unused(tx, request, id, (term, tx.epoch()), &mut self.evicted())?;
+            }
+        }
+        Ok(former)
     }
 
     fn evicted(&self) -> MutexGuard<'_, Evicted> {
@@ -158,14 +195,17 @@ where
     }
 }
 
-impl<C: TypedCommand> Handler for Executor<C>
+impl<C: ContextCommand> Handler for Executor<C>
 where
     Receipt: Kind<C::Schema>,
 {
     fn answer(self: Arc<Self>, request: Vec<u8>) -> ClusterFuture<Vec<u8>> {
         let (this, term) = (Arc::clone(&self), self.store.leading_term());
         let task = self.thread.spawn(async move {
-            Answer::encode(&match rmp_serde::from_slice(&request) {
+            if correction::is_request(&request) {
+                return correction::answer(&this.store, &request).await;
+            }
+            Answer::encode(&match Request::decode(&request) {
                 Ok(request) => this.execute(&request, Origin::Forwarded, term).await,
                 Err(error) => not_known(&text(&error)),
             })
@@ -183,13 +223,14 @@ fn not_known(cause: &str) -> Answer {
     Answer::Unavailable(NOT_KNOWN.to_owned())
 }
 
-fn apply<C: TypedCommand>(
+fn apply<C: ContextCommand>(
     command: &C,
     tx: &mut WriteTx<'_, C::Schema>,
+    context: &CommandContext<'_, C::State>,
     sorted: Option<Fingerprint>,
     max: usize,
 ) -> Result<Decision, Answer> {
-    match tx.step(|tx| command.execute(tx)) {
+    match tx.step(|tx| command.execute_with(tx, context)) {
         Ok(reply) => Ok((
             Outcome::Reply(encode_result::<C::Schema, _>(&reply, "reply", sorted, max)?),
             None,

@@ -8,12 +8,14 @@ mod due;
 use std::future::pending;
 use std::time::Duration;
 
+use store_core::internal::COMMITS;
 use store_core::{
     AbortReason, DeleteError, Expires, Followed, Kind, Query, Read as _, Schema, Store,
     TransactionError, Watch, WatchEnd,
 };
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
+use tracing::Instrument as _;
 
 use self::due::Due;
 use crate::clock::READ_EVERY;
@@ -25,6 +27,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Deletes the objects of table `O` when the time in their `#[expires]` field has come. Run it on every member: it works
 /// [while the member leads](while_leading). It returns when the store is closed or its log has failed.
+///
+/// A [`Service`](crate::Service) does this by default, with a grace. Calling this function turns that default off for the table.
 ///
 /// ```
 /// # use std::time::{Duration, SystemTime};
@@ -107,15 +111,36 @@ where
     O: Expires + Kind<S>,
     S: Schema,
 {
+    turn_default_off::<O, S>(store);
     let store = store.clone();
-    async move { while_leading(&store, |_| delete_when_due::<O, S>(&store, grace)).await }
+    async move { while_leading(&store, |_| delete_when_due::<O, S>(&store, grace, || true)).await }
 }
 
-async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grace: Duration) {
+/// Keeps each [`Service`](crate::Service) of this store from deleting the objects of a table by default.
+pub(crate) fn turn_default_off<O: Kind<S>, S: Schema>(store: &Store<S>) {
+    if is_default_on::<O, S>(store) {
+        store.own_expiry().push(O::TABLE);
+    }
+}
+
+pub(crate) fn is_default_on<O: Kind<S>, S: Schema>(store: &Store<S>) -> bool {
+    !store.own_expiry().contains(&O::TABLE)
+}
+
+/// Deletes the due objects for one leadership. Returns if some are due, but that is no longer wanted.
+pub(crate) async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(
+    store: &Store<S>,
+    grace: Duration,
+    is_wanted: impl Fn() -> bool,
+) {
     let (mut grace, mut failures) = (Grace::new(grace), 0_u64);
     loop {
         let due = until_due::<O, S>(store, &mut grace).await;
-        let Err(error) = delete::<O, S>(store, due).await else {
+        if !is_wanted() {
+            return;
+        }
+        let span = tracing::debug_span!(target: COMMITS, "expiry", table = O::TABLE);
+        let Err(error) = delete::<O, S>(store, due).instrument(span).await else {
             failures = 0;
             // A log in memory commits at once, so nothing else would let other tasks of this thread run.
             yield_now().await;

@@ -18,7 +18,7 @@ use ring::digest::{SHA256, digest};
 use rmpv::Value;
 use store_core::__private::messagepack::with_stack_for;
 
-use crate::command::TypedCommand;
+use crate::context::ContextCommand;
 use crate::message::{decode_value, encode_value, split_mark, write};
 
 /// Maximum number of fields that a search looks at. Outer fields come first.
@@ -49,7 +49,7 @@ pub(crate) struct Fingerprints {
 
 impl Fingerprints {
     /// `command` is what the leader has decoded from `sent`, if it could.
-    pub(crate) fn of(sent: &[u8], command: Option<&impl TypedCommand>) -> Self {
+    pub(crate) fn of(sent: &[u8], command: Option<&impl ContextCommand>) -> Self {
         let as_sent = fingerprint(sent);
         let sorted = with_stack_for(sent, || {
             let mut value = parse(sent)?;
@@ -158,7 +158,7 @@ impl Field<'_> {
 }
 
 /// Whether a command has this fingerprint once some fields are left out, without which this release decodes the same command.
-pub(crate) fn is_repeated_by<C: TypedCommand>(first: &Fingerprint, command: &[u8]) -> bool {
+pub(crate) fn is_repeated_by<C: ContextCommand>(first: &Fingerprint, command: &[u8]) -> bool {
     let tries = (TRIED_BYTES_MAX / command.len().max(1)).min(TRIES_MAX);
     let (mark, value) = split_mark(command);
     let meaning =

@@ -21,7 +21,10 @@
 //! [`Receipt`]: Receipt
 //! [`Reconciler::debounce`]: Reconciler::debounce
 //! [`Reconciler::only_if`]: Reconciler::only_if
-//! [`Reconciler::stop_on`]: Reconciler::stop_on
+//! [`ContextCommand`]: ContextCommand
+//! [`Liveness`]: Liveness
+//! [`Service`]: Service
+//! [`Service::leader_task`]: Service::leader_task
 //! [`Reconciler::timeout`]: Reconciler::timeout
 //! [`Reconciler::trigger`]: Reconciler::trigger
 //! [`Reconciler::watches_if`]: Reconciler::watches_if
@@ -60,6 +63,7 @@ pub mod operator {}
 mod failure;
 mod fingerprint;
 mod finite;
+mod histogram;
 
 mod clock;
 mod leading;
@@ -74,6 +78,9 @@ mod store_refusal;
 mod refusal;
 
 mod command;
+mod command_name;
+
+mod context;
 
 mod message;
 
@@ -95,7 +102,10 @@ mod grace;
 
 mod comparison;
 mod expiry;
+mod liveness;
 mod reconciler;
+
+mod service;
 
 #[doc(hidden)]
 pub mod internal;
@@ -105,9 +115,11 @@ pub use command::{COMMAND_BYTES_MAX, CommandError, CommandOptions, REPLY_BYTES_M
 pub use command_stats::CommandStats;
 pub use commands::Commands;
 pub use comparison::compare_members;
+pub use context::{CommandContext, ContextCommand};
 pub use expiry::{expire, expire_with_grace};
 pub use failure::Failure;
 pub use leading::while_leading;
+pub use liveness::Liveness;
 pub use proposer::Term;
 pub use receipt::Receipt;
 pub use reconciler::Reconciler;
@@ -116,5 +128,7 @@ pub use reconciler::status::{ReconcilerStats, ReconcilerStatus, ReconcilerStoppe
 pub use reconciler::trigger::Trigger;
 pub use refusal::{ExecuteError, Refusal};
 pub use request_id::{InvalidRequestId, RequestId};
+pub use service::status::{ServiceStatus, TaskStats};
+pub use service::{Service, ServiceOptions};
 pub use shutdown::Shutdown;
 pub use store_refusal::StoreRefusal;

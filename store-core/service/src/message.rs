@@ -1,5 +1,8 @@
 //! What members send each other for a command: `MessagePack` with names, so that later releases can add fields.
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
 use rmpv::Value;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -18,8 +21,55 @@ pub(crate) struct Request {
     /// Whether there may be earlier attempts that the caller does not know of.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_be_retry: bool,
+    /// Whether the sender knows callers. No retry with a caller then finds its receipt.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_private: bool,
+    /// It travels in a [`Called`].
+    #[serde(skip)]
+    pub(crate) caller: Option<Arc<str>>,
     #[serde(with = "serde_bytes")]
     pub(crate) command: Vec<u8>,
+}
+
+/// A request with its caller. Release 0.2 would ignore one more field of the request, but cannot decode this.
+#[derive(Serialize, Deserialize)]
+struct Called<R> {
+    caller: String,
+    request: R,
+}
+
+impl Request {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        match self.caller.as_deref().map(str::to_owned) {
+            Some(caller) => encode(&Called {
+                caller,
+                request: self,
+            }),
+            None => encode(self),
+        }
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, rmp_serde::decode::Error> {
+        rmp_serde::from_slice(bytes).or_else(|error| {
+            let Called::<Self> { caller, request } =
+                rmp_serde::from_slice(bytes).map_err(|_| error)?;
+            let caller = Some(caller.into());
+            Ok(Self { caller, ..request })
+        })
+    }
+
+    /// Returns the ID under which the receipt is stored.
+    pub(crate) fn receipt_id(&self) -> Option<Cow<'_, RequestId>> {
+        let id = self.id.as_ref()?;
+        let scoped = self.caller.as_ref().map(|caller| id.scoped_to(caller));
+        Some(scoped.map_or(Cow::Borrowed(id), Cow::Owned))
+    }
+
+    /// Returns the ID that an earlier attempt had if the program did not name its callers then. No caller reaches the ID of another.
+    pub(crate) fn former_id(&self) -> Option<&RequestId> {
+        let id = self.id.as_ref();
+        id.filter(|id| self.caller.is_some() && !id.is_scoped())
+    }
 }
 
 /// The result of a command: its encoded reply, or the text of its refusal.
@@ -176,6 +226,8 @@ mod tests {
             id: "1".parse().ok(),
             since: 0,
             may_be_retry: true,
+            is_private: false,
+            caller: None,
             command: vec![1],
         };
         let messages = [
@@ -187,6 +239,15 @@ mod tests {
             messages.concat(),
             include_bytes!("../tests/fixtures/retry-messages-1")
         );
+    }
+
+    #[test]
+    fn a_request_with_a_caller_keeps_its_format_and_is_no_request_for_release_0_2() {
+        let bytes = include_bytes!("../tests/fixtures/called-request-1");
+        let request = Request::decode(bytes).unwrap();
+        assert_eq!(request.receipt_id().unwrap().as_str(), r#""ant"r1"#);
+        assert!(request.is_private && request.encode() == bytes);
+        assert!(rmp_serde::from_slice::<Request>(bytes).is_err());
     }
 
     #[test]

@@ -36,6 +36,9 @@ pub struct Receipt {
     outcome: Outcome,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) refusal: Option<ByteBuf>,
+    /// Whether it is from a program that names callers, but has no caller. A retry with a caller then cannot be meant for it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_private: bool,
     pub(crate) meta: Meta,
 }
 
@@ -119,7 +122,7 @@ impl Receipt {
     /// Adds a receipt, and [trims](Self::trim) the table.
     pub(crate) fn add<S: Schema>(
         tx: &mut WriteTx<'_, S>,
-        id: &RequestId,
+        (id, is_private): (&RequestId, bool),
         command: Fingerprint,
         (outcome, refusal): Decision,
         limits: &CommandOptions,
@@ -136,6 +139,7 @@ impl Receipt {
             command,
             outcome,
             refusal,
+            is_private,
             meta,
         })?;
         Self::trim(tx, limits, evicted)
@@ -209,5 +213,21 @@ impl Receipt {
         };
         let refusal = self.refusal.as_ref().map_or(0, |bytes| bytes.len());
         self.offset + (OVERHEAD_BYTES + self.id.len() + outcome + refusal) as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use store_core::Encoding as _;
+
+    use super::*;
+
+    #[test]
+    fn a_private_receipt_keeps_its_format() {
+        let bytes = include_bytes!("../tests/fixtures/private-receipt-1");
+        let (receipt, mut again) = (Receipt::decode(bytes).unwrap(), Vec::new());
+        receipt.encode(&mut again);
+        assert!(receipt.is_private);
+        assert_eq!(again, bytes);
     }
 }

@@ -27,17 +27,19 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use futures_util::future::{BoxFuture, Shared};
+use futures_util::future::{BoxFuture, Shared, select};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use proposer::Term;
+use store_core::internal::COMMITS;
 use store_core::{Kind, Object, Query, Schema, Snapshot, Store, WatchEnd};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until, timeout};
+use tracing::Instrument as _;
 
-use crate::clock;
 use crate::failure::{Failure, panic_text};
+use crate::{clock, histogram};
 
 use backoff::{Backoff, DELAY_MAX};
 use item::{Item, Next};
@@ -105,7 +107,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             debounce: Duration::ZERO,
             timeout: None,
             stop: pending().boxed().shared(),
-            report: watch::Sender::default(),
+            report: watch::Sender::new(Report::new()),
             inbox: Arc::default(),
         }
     }
@@ -310,7 +312,28 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         Schedule::new(self.backoff, self.debounce)
     }
 
+    /// Like [`Reconciler::stop_on`], but keeps the earlier signal.
+    pub(crate) fn also_stop_on(self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
+        let earlier = self.stop.clone();
+        self.stop_on(select(earlier, signal.boxed()).map(drop))
+    }
+
+    /// Runs the loop in a span of the highest level, so that each line in the log has the name.
     async fn reconcile<W>(
+        &self,
+        work: &impl Fn(Item<O>) -> W,
+        term: Option<Term>,
+        schedule: &mut Schedule<O>,
+    ) -> WatchEnd
+    where
+        W: Future<Output = Result<Next, Failure>>,
+    {
+        let name = self.inbox.name.get().unwrap_or(&O::TABLE);
+        let span = tracing::error_span!(target: COMMITS, "reconciler", name);
+        self.take_steps(work, term, schedule).instrument(span).await
+    }
+
+    async fn take_steps<W>(
         &self,
         work: &impl Fn(Item<O>) -> W,
         term: Option<Term>,
@@ -344,7 +367,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             };
             let (clock, now) = (self.store.now(), Instant::now());
             schedule.serve(requests, observer.seen(), now);
-            for (key, next) in &ended {
+            for (key, next, _) in &ended {
                 schedule.end(key, *next, clock, now);
             }
             schedule.ring(clock, now);
@@ -354,13 +377,25 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             while running.len() < slots
                 && let Some((key, item)) = schedule.begin(term, now)
             {
-                running.push(async move { (key, run_once(work, item, self.timeout).await) });
+                let span = tracing::debug_span!(target: COMMITS, "run", key = ?item.object.key());
+                running.push(async move {
+                    let began = Instant::now();
+                    let next = run_once(work, item, self.timeout).instrument(span).await;
+                    (key, next, began.elapsed())
+                });
             }
             self.report.send_modify(|report| {
                 report.stats.is_active = true;
                 report.stats.passes += u64::from(has_passed);
                 report.stats.runs += ended.len() as u64;
                 report.stats.failures += ended.iter().filter(|run| run.1.is_none()).count() as u64;
+                for (_, _, duration) in &ended {
+                    histogram::add(
+                        &mut report.stats.durations,
+                        &mut report.stats.duration_sum,
+                        *duration,
+                    );
+                }
                 schedule.report(observer.seen(), report);
             });
             if slots == 0 && running.is_empty() {

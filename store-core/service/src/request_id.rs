@@ -5,6 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::str::FromStr;
 use std::sync::Arc;
 
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::first_use::FirstUse;
@@ -14,7 +15,7 @@ const BYTES_MAX: usize = 128;
 
 /// The idempotency key of a request: any text of 1 to 128 bytes.
 ///
-/// All clients share one namespace of IDs. If they do not trust each other, prefix each ID with the client's name.
+/// Each [caller](crate::Commands::for_caller) has IDs of its own. All senders without a caller share theirs.
 ///
 /// An ID and its clones remember the version of their first use, so a retry with them never runs twice, however late it is. An ID that
 /// was parsed or deserialized may already be a retry. Its earlier uses count only within the
@@ -83,6 +84,21 @@ impl RequestId {
     #[must_use]
     pub const fn may_be_retry(&self) -> bool {
         self.may_be_retry
+    }
+
+    /// Returns the ID of a caller's receipt: `"ant"r1`, as programs for release 0.2.14 have made it, or a hash if that is too long.
+    pub(crate) fn scoped_to(&self, caller: &str) -> Self {
+        let text = format!("{caller:?}{}", self.text);
+        Self::of(if text.len() > BYTES_MAX {
+            format!("\"{}", hex::encode(digest(&SHA256, text.as_bytes())))
+        } else {
+            text
+        })
+    }
+
+    /// Whether it looks like a result of [`RequestId::scoped_to`].
+    pub(crate) fn is_scoped(&self) -> bool {
+        self.text.starts_with('"')
     }
 
     fn of(text: String) -> Self {

@@ -26,6 +26,13 @@ pub struct Shutdown {
     grace: Duration,
 }
 
+/// A shutdown that only [`begin`](Self::begin) begins, with a grace of five seconds.
+impl Default for Shutdown {
+    fn default() -> Self {
+        Self::new(Duration::from_secs(5))
+    }
+}
+
 impl Shutdown {
     /// Returns a shutdown that begins at SIGTERM, and whose deadline is `grace` later. From now on, that signal no longer ends the process.
     ///

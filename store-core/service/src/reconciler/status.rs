@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::queue::encoded;
 use super::trigger::Inbox;
+use crate::histogram;
 
 /// Interval at which a waiter asks for the position of the watch. Commits that do not match the query wake nobody.
 const ASK_EVERY: Duration = Duration::from_millis(20);
@@ -37,6 +38,10 @@ pub struct ReconcilerStats {
     pub passes: u64,
     /// All changes up to this version are reconciled. `None` until a pass has succeeded.
     pub reconciled: Option<Version>,
+    /// A histogram of the durations of the runs that have ended, like [`CommandStats::durations`](crate::CommandStats::durations).
+    pub durations: Vec<(Duration, u64)>,
+    /// The sum of these durations.
+    pub duration_sum: Duration,
 }
 
 /// What the reconciler publishes. An age would be outdated when it is read, so it has a start instead.
@@ -46,6 +51,14 @@ pub(super) struct Report {
     pub(super) oldest_run_began: Option<Instant>,
     /// Whether a cleanup has asked for another run. `stats.reconciled` does not wait for that run.
     pub(super) is_cleaning: bool,
+}
+
+impl Report {
+    pub(super) fn new() -> Self {
+        let mut report = Self::default();
+        report.stats.durations = histogram::empty();
+        report
+    }
 }
 
 /// A handle to observe a reconciler. Clones are cheap.
@@ -71,6 +84,26 @@ impl ReconcilerStatus {
             oldest_run: report.oldest_run_began.map(|began| began.elapsed()),
             ..report.stats.clone()
         }
+    }
+
+    /// For `store-inspect`: gives the reconciler its name for the log. The first name counts.
+    #[doc(hidden)]
+    pub fn set_name(&self, name: &'static str) {
+        _ = self.inbox.name.set(name);
+    }
+
+    /// Waits until the reconciler has read the clock again, has reconciled a version, and runs nothing.
+    pub(crate) async fn rest_at(&self, version: Version) -> Result<(), ReconcilerStopped> {
+        let mut report = self.report.clone();
+        // The first step may have begun before this call.
+        for _ in 0..2 {
+            report.mark_unchanged();
+            self.inbox.post(|_| {});
+            report.changed().await.map_err(|_| ReconcilerStopped)?;
+        }
+        self.wait_for(version).await?;
+        let idle = report.wait_for(|report| report.stats.running == 0).await;
+        idle.map(drop).map_err(|_| ReconcilerStopped)
     }
 
     /// Waits until every change up to `version` has had a successful run on this member. That includes the changes of

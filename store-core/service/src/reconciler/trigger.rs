@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use store_core::{Object, Version};
 use tokio::sync::{Notify, oneshot};
@@ -71,6 +71,8 @@ pub(super) struct Inbox {
     /// `None` while the reconciler is not active.
     requests: Mutex<Option<Requests>>,
     pub(super) posted: Notify,
+    /// The name that a service or the metrics have given to the reconciler.
+    pub(super) name: OnceLock<&'static str>,
 }
 
 impl Inbox {

@@ -1,5 +1,6 @@
 //! Tests on a single store, in virtual time. Those with a cluster are in `proposer-raft`.
 
+mod callers;
 mod cascades;
 mod commands;
 mod expiring_cascades;
@@ -8,6 +9,7 @@ mod follow;
 mod forwarding;
 mod large_deletions;
 mod late_retries;
+mod liveness;
 mod member;
 mod names;
 mod ordinary_types;
@@ -24,6 +26,8 @@ mod refusals;
 mod releases;
 mod replies;
 mod retries;
+mod service;
 mod shutdown;
 mod slow_command;
 mod support;
+mod traces;

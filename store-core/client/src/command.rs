@@ -15,7 +15,7 @@ use store_service::internal::http_forms::{
     ASK, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, Reply, SINCE,
 };
 use store_service::internal::{FirstUse, check_finite};
-use store_service::{RequestId, TypedCommand};
+use store_service::{ContextCommand, RequestId};
 
 use crate::answer::{JSON, Prospect};
 use crate::client::Client;
@@ -24,7 +24,7 @@ use crate::retry::Retry;
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 
-/// A command as its client sees it. Each [`TypedCommand`] is one. Implement it if your agent does not share the server's code.
+/// A command as its client sees it. Each `TypedCommand` and `ContextCommand` is one. Implement it if your agent does not share the server's code.
 pub trait RemoteCommand: Serialize + Sync {
     /// What an applied command returns.
     type Reply: DeserializeOwned;
@@ -38,7 +38,7 @@ pub trait RemoteCommand: Serialize + Sync {
     }
 }
 
-impl<C: TypedCommand> RemoteCommand for C {
+impl<C: ContextCommand> RemoteCommand for C {
     type Reply = C::Reply;
     type Refusal = C::Error;
 

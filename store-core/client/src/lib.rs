@@ -33,7 +33,7 @@ mod pages;
 pub use client::{Client, ClientOptions};
 pub use command::{RemoteCommand, SendError};
 pub use error::ClientError;
-pub use mirror::{ChangedKeys, Mirror, MirrorView};
+pub use mirror::{Mirror, MirrorChange, MirrorView};
 #[doc(no_inline)]
 pub use store_core::{Committed, Position, Version};
 #[doc(no_inline)]

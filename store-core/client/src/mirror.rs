@@ -7,22 +7,24 @@
 
 mod task;
 
+mod changes;
+
 mod copy;
 mod freshness;
 mod recent_keys;
 
-use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::{fmt, mem};
 
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use store_core::{Position, Version};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+pub use self::changes::MirrorChange;
 use self::copy::{Decode, Entry, Objects};
-pub use self::recent_keys::ChangedKeys;
-use self::recent_keys::Mark;
 use self::task::{State, Task};
 use crate::client::Client;
 use crate::error::ClientError;
@@ -34,8 +36,8 @@ pub struct Mirror<T> {
     state: watch::Receiver<State>,
     /// The [`State::changes`] that the user knows of.
     seen: u64,
-    /// The end of the changes that the user has taken.
-    taken: Option<Mark>,
+    /// The result up to which the user has taken the changes.
+    taken: Objects,
     objects: PhantomData<fn() -> T>,
 }
 
@@ -64,7 +66,7 @@ impl Client {
         Ok(Mirror {
             state,
             seen,
-            taken: None,
+            taken: Objects::default(),
             objects: PhantomData,
         })
     }
@@ -84,15 +86,36 @@ impl<T> Mirror<T> {
         }
     }
 
-    /// Returns the newest view, and the keys that have changed since the view of the last call. Each clone has its own last call.
+    /// Waits until the mirror [is current](Self::is_current) and has changes, and returns them. It is cancel safe.
     ///
-    /// The result is [`ChangedKeys::All`] at the first call, after a new whole result, and if the caller has missed more than about 2 000
-    /// changes. The mirror keeps at most 512 KiB of keys for this.
-    pub fn take_changes(&mut self) -> (MirrorView<T>, ChangedKeys) {
-        let view = self.view();
-        let recent = &view.objects.recent;
-        let keys = recent.since(self.taken.replace(recent.end));
-        (view, keys)
+    /// # Errors
+    /// Like [`changed`](Self::changed).
+    pub async fn next_changes(&mut self) -> Result<Vec<MirrorChange<T>>, ClientError>
+    where
+        T: Send + Sync + 'static,
+    {
+        loop {
+            if self.is_current()
+                && let changes = self.take_changes()
+                && !changes.is_empty()
+            {
+                return Ok(changes);
+            }
+            self.changed().await?;
+        }
+    }
+
+    /// Returns the difference between the result at the last call of this method or of [`next_changes`](Self::next_changes), and the newest
+    /// one. At the first call, all objects are added. It does not wait.
+    ///
+    /// Each key has at most one change, also after a new connection. Each clone has its own last call, and keeps the objects of that time.
+    /// The work is proportional to the changes, unless there were more than about 2 000, or a new whole result.
+    pub fn take_changes(&mut self) -> Vec<MirrorChange<T>>
+    where
+        T: Send + Sync + 'static,
+    {
+        let newest = self.view().objects;
+        changes::between(&mem::replace(&mut self.taken, newest.clone()), &newest)
     }
 
     /// Whether the mirror has everything that was committed more than 14 seconds ago, and its stream is open. Ask before you take the view.
@@ -148,13 +171,15 @@ impl<T> Mirror<T> {
 }
 
 impl<T: 'static> MirrorView<T> {
-    /// Returns the object with a primary key. Write a key that is not a string as JSON, as `serde_json::to_string` does: `7`, `["web",80]`.
+    /// Returns the object with a primary key, such as `"ant"`, `&7` or `&("web", 80)`. The text that [`iter`](Self::iter) has works, too.
     #[must_use]
-    pub fn get(&self, key: &str) -> Option<&T> {
+    pub fn get<K: Serialize + ?Sized>(&self, key: &K) -> Option<&T> {
+        let json = serde_json::to_string(key).ok()?;
+        let key = serde_json::from_str(&json).unwrap_or(json);
         let entries = &self.objects.entries;
         let entry = entries
-            .get(key)
-            .or_else(|| entries.get(&with_sorted_fields(key)?));
+            .get(&key)
+            .or_else(|| entries.get(&with_sorted_fields(&key)?));
         entry.map(Entry::object)
     }
 
@@ -189,6 +214,7 @@ impl<T> Clone for Mirror<T> {
     fn clone(&self) -> Self {
         Self {
             state: self.state.clone(),
+            taken: self.taken.clone(),
             ..*self
         }
     }

@@ -7,10 +7,11 @@
  * @typedef {{ id: string, address: string, is_leader: boolean, is_voter: boolean, is_in_contact: boolean, lag: number,
  *   is_flush_overdue: boolean, differing_tables: string[] | null }} Member
  * @typedef {{ name: string, is_active: boolean, keys: number, failing: number, runs: number }} Reconciler
+ * @typedef {{ name: string, is_active: boolean, failures: number }} Task
  * @typedef {{ id: string, term: number, certificate_expiry: number | null, members: Member[] }} Cluster
  * @typedef {{ version: number, has_state: boolean, tables: { name: string, objects: number }[], reconcilers: Reconciler[],
  *   cluster: Cluster | null, state_bytes: number | null, quota: number | null, is_flush_overdue: boolean,
- *   is_checkpoint_failing: boolean }} Overview
+ *   is_checkpoint_failing: boolean, tasks?: Task[] }} Overview
  */
 
 const POLL_MS = 1000;
@@ -118,6 +119,12 @@ function reconcilerCard({ name, is_active, keys, failing, runs }) {
   return is_active ? card(name, "active", "good", details) : card(name, "not active here", "dim", details);
 }
 
+/** @type {(task: Task) => HTMLElement} */
+function taskCard({ name, is_active, failures }) {
+  const details = `failures ${failures}`;
+  return is_active ? card(name, "active", "good", details) : card(name, "not active here", "dim", details);
+}
+
 /** @type {(bytes: number) => string} */
 function sizeText(bytes) {
   const power = [1, 2, 3].filter((exponent) => bytes >= 1024 ** exponent).length;
@@ -148,7 +155,7 @@ async function showOverview() {
   try {
     /** @type {Overview} */
     const overview = await (await request("overview", AbortSignal.timeout(TIMEOUT_MS))).json();
-    const { version, has_state, tables, reconcilers, cluster, state_bytes, quota } = overview;
+    const { version, has_state, tables, reconcilers, tasks = [], cluster, state_bytes, quota } = overview;
     if (!address().has("table") && tables[0]) location.replace(`#${new URLSearchParams({ table: tables[0].name })}`);
     const items = tables.map(({ name, objects }) => {
       const anchor = link(name, { table: name });
@@ -158,6 +165,7 @@ async function showOverview() {
     fill(byId("tables"), items);
     fill(byId("members"), cluster?.members.map((member) => memberCard(member, cluster.id)) ?? []);
     fill(byId("reconcilers"), reconcilers.map(reconcilerCard));
+    fill(byId("tasks"), tasks.map(taskCard));
     fill(byId("summary"), `version ${version}${cluster ? ` · term ${cluster.term}` : ""}`);
     showSize(state_bytes, quota);
     showProblems(overview);

@@ -2,7 +2,7 @@
 
 use axum::Router;
 use axum::extract::rejection::PathRejection;
-use axum::extract::{Path, Request};
+use axum::extract::{FromRequestParts, Path, Request};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, on, post};
@@ -12,10 +12,12 @@ use store_service::internal::http_forms::{
     ASK, FOLLOWER, LEADER, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, ROLE, Reply, SINCE,
 };
 use store_service::internal::{latest_version, leads};
-use store_service::{Commands, Receipt, RequestId, TypedCommand};
+use store_service::{Commands, ContextCommand, Receipt, RequestId};
 
 use crate::error::{HttpError, UNREADABLE_REPLY, negotiate, wants_json};
 use crate::{command_body, json, output};
+
+const WITH_ID: MethodFilter = MethodFilter::POST.or(MethodFilter::PUT);
 
 /// It has a name, because the route may be nested below other parameters.
 #[derive(Deserialize)]
@@ -24,30 +26,76 @@ struct Parameters {
 }
 
 /// Returns the [route for commands](crate#commands), `POST /requests/ID`. Merge it into your routes, and add your authentication.
-pub fn command_route<C: TypedCommand>(commands: Commands<C>) -> Router
+pub fn command_route<C: ContextCommand>(commands: Commands<C>) -> Router
 where
     Receipt: Kind<C::Schema>,
 {
-    let max = commands.options().command_bytes_max;
-    let handler = move |path: Result<Path<Parameters>, PathRejection>,
-                        headers: HeaderMap,
-                        request: Request| async move {
-        let error = match (path, command_body::read(request, max).await) {
-            (Ok(path), Ok(command)) => {
-                return serve_command(&commands, &path.request_id, &command, &headers).await;
-            }
-            (Err(rejection), _) => HttpError::bad_request(rejection.body_text()),
-            (_, Err(error)) => error,
-        };
-        respond(&commands, Err(error), &headers)
-    };
-    let route = on(MethodFilter::POST.or(MethodFilter::PUT), handler);
-    Router::new().route(&format!("{PATH}{{request_id}}"), route)
+    let handler = move |path, request: Request| with_id(commands, path, request);
+    Router::new().route(&path_with_id(), on(WITH_ID, handler))
 }
 
-/// Runs a command, and answers like [`command_route`]. Call it from your own handler of `POST …/requests/{id}`, if that must add the
-/// client's identity to the ID or to the command. `headers` are those of the request.
-pub async fn serve_command<C: TypedCommand>(
+/// Returns the routes of [`command_route`] and [`command_route_without_id`], for commands with a [caller](Commands::for_caller).
+///
+/// `Caller` is your own extractor, which authenticates the request, and has the caller's name. If it rejects a request, nothing runs.
+pub fn caller_routes<Caller, C, T>(commands: Commands<C>) -> Router<T>
+where
+    Caller: FromRequestParts<T> + AsRef<str> + Send + 'static,
+    C: ContextCommand,
+    T: Clone + Send + Sync + 'static,
+    Receipt: Kind<C::Schema>,
+{
+    let of = move |caller: Caller| commands.for_caller(caller.as_ref());
+    let also_of = of.clone();
+    let first = move |caller: Caller, path, request: Request| with_id(of(caller), path, request);
+    let second = move |caller: Caller, request: Request| without_id(also_of(caller), request);
+    Router::new()
+        .route(&path_with_id(), on(WITH_ID, first))
+        .route(PATH_WITHOUT_ID, post(second))
+}
+
+fn path_with_id() -> String {
+    format!("{PATH}{{request_id}}")
+}
+
+async fn with_id<C: ContextCommand>(
+    commands: Commands<C>,
+    path: Result<Path<Parameters>, PathRejection>,
+    request: Request,
+) -> Response
+where
+    Receipt: Kind<C::Schema>,
+{
+    let (headers, max) = (
+        request.headers().clone(),
+        commands.options().command_bytes_max,
+    );
+    let error = match (path, command_body::read(request, max).await) {
+        (Ok(path), Ok(command)) => {
+            return serve_command(&commands, &path.request_id, &command, &headers).await;
+        }
+        (Err(rejection), _) => HttpError::bad_request(rejection.body_text()),
+        (_, Err(error)) => error,
+    };
+    respond(&commands, Err(error), &headers)
+}
+
+async fn without_id<C: ContextCommand>(commands: Commands<C>, request: Request) -> Response
+where
+    Receipt: Kind<C::Schema>,
+{
+    let (headers, max) = (
+        request.headers().clone(),
+        commands.options().command_bytes_max,
+    );
+    match command_body::read(request, max).await {
+        Ok(command) => serve_command_without_id(&commands, &command, &headers).await,
+        Err(error) => respond(&commands, Err(error), &headers),
+    }
+}
+
+/// Runs a command, and answers like [`command_route`]. Call it from your own handler of `POST …/requests/{id}`, if that must change
+/// the command. `headers` are those of the request.
+pub async fn serve_command<C: ContextCommand>(
     commands: &Commands<C>,
     id: &RequestId,
     command: &C,
@@ -68,22 +116,16 @@ where
 }
 
 /// Returns the route for [commands without an ID](crate#commands), `POST /requests`. They leave no receipt, and may run more than once.
-pub fn command_route_without_id<C: TypedCommand>(commands: Commands<C>) -> Router
+pub fn command_route_without_id<C: ContextCommand>(commands: Commands<C>) -> Router
 where
     Receipt: Kind<C::Schema>,
 {
-    let max = commands.options().command_bytes_max;
-    let handler = move |headers: HeaderMap, request: Request| async move {
-        match command_body::read(request, max).await {
-            Ok(command) => serve_command_without_id(&commands, &command, &headers).await,
-            Err(error) => respond(&commands, Err(error), &headers),
-        }
-    };
+    let handler = move |request: Request| without_id(commands, request);
     Router::new().route(PATH_WITHOUT_ID, post(handler))
 }
 
 /// Like [`serve_command`], for your own handler of `POST …/requests`.
-pub async fn serve_command_without_id<C: TypedCommand>(
+pub async fn serve_command_without_id<C: ContextCommand>(
     commands: &Commands<C>,
     command: &C,
     headers: &HeaderMap,
@@ -96,7 +138,7 @@ where
 }
 
 /// Each answer has the role of this member, so a client can find the leader with a request that has no command.
-fn respond<C: TypedCommand>(
+fn respond<C: ContextCommand>(
     commands: &Commands<C>,
     result: Result<Response, HttpError>,
     headers: &HeaderMap,

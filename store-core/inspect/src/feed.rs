@@ -7,11 +7,12 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
+use futures_util::future::select;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::Value;
 use store_core::internal::offline::{describe_query, is_one_scan};
-use store_core::{Kind, Object, Query, Schema, Store};
+use store_core::{Kind, Object, Query, Read as _, Schema, Store, Watch};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -110,6 +111,24 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
     pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
         self.stop = signal.boxed().shared();
         self
+    }
+
+    /// Returns a feed whose streams also end once the object with this key is deleted, or is no longer valid.
+    ///
+    /// A stream is authenticated only when it begins. So call this in its handler, with the object of the caller's token.
+    pub fn while_valid<T: Kind<S>>(
+        &self,
+        key: &T::Key,
+        is_valid: impl Fn(&T) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let (query, store, earlier) = (Query::<T>::key(key), self.store.clone(), self.stop.clone());
+        let invalid = async move {
+            let mut changes = store.follow(Watch::query(query.clone()));
+            let holds = || store.view().find(query.clone()).any(|it| is_valid(it));
+            while changes.recv_async().await.is_ok() && holds() {}
+        };
+        self.clone()
+            .stop_on(select(earlier, invalid.boxed()).map(drop))
     }
 
     /// Serves a query's result and then its changes, as server-sent events. [Streams](crate#streams) describes the events and the limits.

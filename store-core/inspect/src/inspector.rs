@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use store_core::{Kind, Schema, Store};
-use store_service::{Commands, Receipt, ReconcilerStatus, TypedCommand};
+use store_service::{Commands, ContextCommand, Receipt, ReconcilerStatus, Service};
 
 use crate::changes::Stop;
 use crate::metrics::Metrics;
@@ -106,7 +106,7 @@ impl<S: Schema, A> Inspector<S, A> {
     }
 
     /// Adds the store's commands to the metrics.
-    pub fn commands<C: TypedCommand<Schema = S>>(mut self, commands: &Commands<C>) -> Self
+    pub fn commands<C: ContextCommand<Schema = S>>(mut self, commands: &Commands<C>) -> Self
     where
         Receipt: Kind<S>,
     {
@@ -114,7 +114,13 @@ impl<S: Schema, A> Inspector<S, A> {
         self
     }
 
-    /// Shows the statistics of a reconciler.
+    /// Shows the reconcilers and tasks of a service, also those that it gets later, and ends the page's streams at its shutdown.
+    pub fn service(mut self, service: &Service<S>) -> Self {
+        self.metrics = self.metrics.service(service);
+        self.stop_on(service.shutdown().begun())
+    }
+
+    /// Shows the statistics of a reconciler that runs outside of a service.
     pub fn reconciler(mut self, name: &'static str, status: ReconcilerStatus) -> Self {
         self.metrics = self.metrics.reconciler(name, status);
         self

@@ -13,7 +13,7 @@
 //! [`Feed`]: Feed
 //! [`HttpError`]: HttpError
 //! [`Inspector::commands`]: Inspector::commands
-//! [`Inspector::reconciler`]: Inspector::reconciler
+//! [`Inspector::service`]: Inspector::service
 //! [`Metrics`]: Metrics
 //!
 #![doc = include_str!("../README.md")]
@@ -53,12 +53,13 @@ mod command_route;
 mod feed;
 mod probes;
 mod routes;
+mod server;
 
 mod inspector;
 
-pub use bearer::bearer_token;
+pub use bearer::{bearer_token, token_hash};
 pub use command_route::{
-    command_route, command_route_without_id, serve_command, serve_command_without_id,
+    caller_routes, command_route, command_route_without_id, serve_command, serve_command_without_id,
 };
 pub use error::{HttpError, problem_details};
 pub use feed::Feed;
@@ -66,3 +67,4 @@ pub use inspector::{AccessChosen, AccessUnchosen, HasAccess, Inspector};
 pub use metrics::Metrics;
 pub use probes::probes;
 pub use query::query_page;
+pub use server::serve;

@@ -11,7 +11,8 @@ use prometheus_client::metrics::MetricType::{self, Counter, Gauge, Histogram};
 use proposer::{ClusterStats, Epoch, LogStats, MemberStats};
 use store_core::{Kind, Problem, ProblemKind, Schema, Stats, Store};
 use store_service::{
-    CommandStats, Commands, Receipt, ReconcilerStats, ReconcilerStatus, TypedCommand,
+    CommandStats, Commands, ContextCommand, Receipt, ReconcilerStats, ReconcilerStatus, Service,
+    ServiceStatus, TaskStats,
 };
 
 /// The name, type and help text of a metric, and how to read it from a `T`.
@@ -113,8 +114,9 @@ const COMMANDS: &[Metric<CommandStats>] = &[
     ("command_calls_running", Gauge, "Calls in progress on this member.", |of| of.running),
 ];
 #[rustfmt::skip]
-const OUTCOME: &[Metric<u64>] = &[
-    ("command_calls", Counter, "Calls on this member that have ended.", |calls| *calls),
+const TASK: &[Metric<TaskStats>] = &[
+    ("task_active", Gauge, "Whether it works on this member.", |of| of.is_active.into()),
+    ("task_failures", Counter, "Errors after which it has begun again.", |of| of.failures),
 ];
 #[rustfmt::skip]
 const RECEIPT: &[Metric<Duration>] = &[
@@ -126,21 +128,25 @@ const RECEIPT: &[Metric<Duration>] = &[
 #[must_use]
 pub struct Metrics<S: Schema> {
     pub(crate) store: Store<S>,
-    pub(crate) reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
+    reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
+    pub(crate) service: ServiceStatus,
     commands: Option<Arc<dyn AnyCommands>>,
 }
 
+type ByName = BTreeMap<&'static str, CommandStats>;
+
 /// [`Commands`] of any type.
 trait AnyCommands: fmt::Debug + Send + Sync {
-    fn read(&self) -> CommandStats;
+    /// Returns the statistics of all calls, and of those with each name.
+    fn read(&self) -> (CommandStats, ByName);
 }
 
-impl<C: TypedCommand> AnyCommands for Commands<C>
+impl<C: ContextCommand> AnyCommands for Commands<C>
 where
     Receipt: Kind<C::Schema>,
 {
-    fn read(&self) -> CommandStats {
-        self.stats()
+    fn read(&self) -> (CommandStats, ByName) {
+        (self.stats(), self.stats_by_name())
     }
 }
 
@@ -150,12 +156,13 @@ impl<S: Schema> Metrics<S> {
         Self {
             store: store.clone(),
             reconcilers: BTreeMap::new(),
+            service: ServiceStatus::default(),
             commands: None,
         }
     }
 
     /// Adds the metrics of the store's commands. Replaces those that were added before.
-    pub fn commands<C: TypedCommand<Schema = S>>(mut self, commands: &Commands<C>) -> Self
+    pub fn commands<C: ContextCommand<Schema = S>>(mut self, commands: &Commands<C>) -> Self
     where
         Receipt: Kind<S>,
     {
@@ -163,10 +170,27 @@ impl<S: Schema> Metrics<S> {
         self
     }
 
-    /// Adds the metrics of a reconciler. Replaces one with the same name.
+    /// Adds the metrics of a service's reconcilers and tasks. Replaces those of another service.
+    pub fn service(mut self, service: &Service<S>) -> Self {
+        self.service = service.status();
+        self
+    }
+
+    /// Adds the metrics of a reconciler that runs outside of a service, and names it in the log. Replaces one with the same name.
     pub fn reconciler(mut self, name: &'static str, status: ReconcilerStatus) -> Self {
+        status.set_name(name);
         self.reconcilers.insert(name, status);
         self
+    }
+
+    pub(crate) fn reconcilers(&self) -> BTreeMap<String, ReconcilerStats> {
+        let mut all = self.service.reconcilers();
+        all.extend(
+            self.reconcilers
+                .iter()
+                .map(|(name, it)| ((*name).to_owned(), it.stats())),
+        );
+        all
     }
 }
 
@@ -175,6 +199,7 @@ impl<S: Schema> Clone for Metrics<S> {
         Self {
             store: self.store.clone(),
             reconcilers: self.reconcilers.clone(),
+            service: self.service.clone(),
             commands: self.commands.clone(),
         }
     }
@@ -232,14 +257,16 @@ impl<S: Schema> Collector for Metrics<S> {
             encode(&mut out, DATABASE, log.map(|log| (None, log)))?;
         }
         if let Some(commands) = &self.commands {
-            encode_commands(&mut out, &commands.read())?;
+            let (all, by_name) = commands.read();
+            encode_commands(&mut out, &all, &by_name)?;
         }
-        let reconcilers = self.reconcilers.iter();
+        let tasks = self.service.tasks().into_iter();
         encode(
             &mut out,
-            RECONCILER,
-            reconcilers.map(|(name, status)| (Some(label("reconciler", name)), status.stats())),
-        )
+            TASK,
+            tasks.map(|(name, stats)| (Some(label("task", &name)), stats)),
+        )?;
+        encode_reconcilers(&mut out, &self.reconcilers())
     }
 }
 
@@ -316,31 +343,69 @@ fn encode_differences(out: &mut DescriptorEncoder<'_>, members: &[MemberStats]) 
     Ok(())
 }
 
-fn encode_commands(out: &mut DescriptorEncoder<'_>, stats: &CommandStats) -> fmt::Result {
-    encode(out, COMMANDS, [(None, stats.clone())])?;
-    let outcomes = [
-        ("applied", stats.applied),
-        ("refused", stats.refused),
-        ("id_reused", stats.id_reused),
-        ("failed", stats.failed),
-        ("unavailable", stats.unavailable),
-        ("unknown", stats.unknown),
-        ("cancelled", stats.cancelled),
-        ("over_quota", stats.over_quota),
-    ];
-    encode(
-        out,
-        OUTCOME,
-        outcomes.map(|(name, calls)| (Some(label("outcome", name)), calls)),
-    )?;
-    encode(
-        out,
-        RECEIPT,
-        stats.oldest_receipt_age.map(|age| (None, age)),
-    )?;
+fn encode_commands(
+    out: &mut DescriptorEncoder<'_>,
+    all: &CommandStats,
+    by_name: &ByName,
+) -> fmt::Result {
+    encode(out, COMMANDS, [(None, all.clone())])?;
+    encode(out, RECEIPT, all.oldest_receipt_age.map(|age| (None, age)))?;
+    let help = "Calls on this member that have ended.";
+    let mut family = out.encode_descriptor("command_calls", help, None, Counter)?;
+    for (name, stats) in by_name {
+        for (outcome, calls) in [
+            ("applied", stats.applied),
+            ("refused", stats.refused),
+            ("id_reused", stats.id_reused),
+            ("failed", stats.failed),
+            ("unavailable", stats.unavailable),
+            ("unknown", stats.unknown),
+            ("cancelled", stats.cancelled),
+            ("over_quota", stats.over_quota),
+        ] {
+            let labels = [label("command", name), label("outcome", outcome)];
+            family
+                .encode_family(&labels.as_slice())?
+                .encode_counter::<NoLabelSet, _, u64>(&calls, None)?;
+        }
+    }
     let help = "Duration of the calls on this member, with their retries.";
-    let histogram = out.encode_descriptor("command_duration_seconds", help, None, Histogram)?;
-    encode_durations(histogram, &stats.durations, stats.duration_sum)
+    let mut family = out.encode_descriptor("command_duration_seconds", help, None, Histogram)?;
+    for (name, stats) in by_name {
+        let labels = [label("command", name)];
+        encode_durations(
+            family.encode_family(&labels.as_slice())?,
+            &stats.durations,
+            stats.duration_sum,
+        )?;
+    }
+    Ok(())
+}
+
+fn encode_reconcilers(
+    out: &mut DescriptorEncoder<'_>,
+    reconcilers: &BTreeMap<String, ReconcilerStats>,
+) -> fmt::Result {
+    let labelled = || {
+        reconcilers
+            .iter()
+            .map(|(name, stats)| (Some(label("reconciler", name)), stats.clone()))
+    };
+    encode(out, RECONCILER, labelled())?;
+    if reconcilers.is_empty() {
+        return Ok(());
+    }
+    let help = "Duration of the runs that have ended.";
+    let mut family =
+        out.encode_descriptor("reconciler_run_duration_seconds", help, None, Histogram)?;
+    for (label, stats) in labelled() {
+        encode_durations(
+            family.encode_family(&label.as_slice())?,
+            &stats.durations,
+            stats.duration_sum,
+        )?;
+    }
+    Ok(())
 }
 
 fn encode_durations(

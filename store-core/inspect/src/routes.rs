@@ -19,7 +19,6 @@ use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use store_core::{EventBatch, Position, ProblemKind, Schema, Store};
-use store_service::ReconcilerStatus;
 use tokio::sync::Semaphore;
 
 use crate::bearer::bearer_token;
@@ -37,7 +36,7 @@ pub(crate) type Tables<S> = BTreeMap<&'static str, Arc<dyn AnyTable<S>>>;
 struct Api<S: Schema> {
     store: Store<S>,
     tables: Tables<S>,
-    reconcilers: BTreeMap<&'static str, ReconcilerStatus>,
+    metrics: Metrics<S>,
     streams: Arc<Semaphore>,
     stop: Stop,
 }
@@ -77,7 +76,7 @@ pub(crate) fn router<S: Schema>(
     let api = Api {
         store: source.store.clone(),
         tables,
-        reconcilers: source.reconcilers.clone(),
+        metrics: source.clone(),
         streams: Arc::new(Semaphore::new(STREAMS_MAX)),
         stop,
     };
@@ -114,8 +113,7 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
         .table_sizes()
         .filter(|(name, _)| view.has_state() && api.tables.contains_key(name));
     let tables = tables.map(|(name, objects)| json!({ "name": name, "objects": objects }));
-    let reconcilers = api.reconcilers.iter().map(|(name, status)| {
-        let stats = status.stats();
+    let reconcilers = api.metrics.reconcilers().into_iter().map(|(name, stats)| {
         json!({
             "name": name,
             "is_active": stats.is_active,
@@ -124,6 +122,8 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
             "runs": stats.runs,
         })
     });
+    let tasks = api.metrics.service.tasks().into_iter();
+    let tasks = tasks.map(|(name, stats)| json!({ "name": name, "is_active": stats.is_active, "failures": stats.failures }));
     let (stats, problems) = (api.store.stats(), api.store.health());
     let has = |kind| problems.iter().any(|problem| problem.kind == kind);
     Json(json!({
@@ -137,6 +137,7 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
         "is_checkpoint_failing": has(ProblemKind::CheckpointFailing),
         "tables": tables.collect::<Value>(),
         "reconcilers": reconcilers.collect::<Value>(),
+        "tasks": tasks.collect::<Value>(),
         "cluster": api.store.cluster().map(|members| cluster(&members.stats())),
     }))
 }

@@ -8,6 +8,7 @@ use axum::http::HeaderMap;
 use axum::routing::get;
 use statehouse::inspect::{Feed, command_route};
 use statehouse::prelude::*;
+use statehouse::service::{Service, Shutdown};
 use store_client::Client;
 
 use crate::{Order, Reports, System};
@@ -38,11 +39,9 @@ pub(crate) async fn serve(port: u16) -> Result<(), Failure> {
         "/{agent}",
         get(events).with_state(Feed::new(&store).resumable(1)),
     );
-    Ok(axum::serve(
-        tokio::net::TcpListener::bind(("127.0.0.1", port)).await?,
-        routes,
-    )
-    .await?)
+    let mut service = Service::new(&store, &Shutdown::default());
+    statehouse::inspect::serve(&mut service, &format!("127.0.0.1:{port}"), routes).await?;
+    service.run().await
 }
 
 pub(crate) struct Statehouse(Client);

@@ -3,6 +3,7 @@
 //! Invariant: it returns objects only together with the position at which they were the whole result.
 
 use std::any::Any;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,8 @@ use crate::error::{ClientError, printable};
 /// The memory of an entry beside its key and its object, roughly.
 const ENTRY_BYTES: usize = 128;
 
+const OF_ONE_TYPE: &str = "a mirror decodes all objects as its one type";
+
 type AnyObject = Arc<dyn Any + Send + Sync>;
 pub(super) type Decode = fn(&str) -> serde_json::Result<AnyObject>;
 
@@ -34,6 +37,8 @@ pub(super) struct Objects {
 pub(super) struct Entry {
     object: AnyObject,
     bytes: usize,
+    /// A hash of its JSON, which shows whether a new whole result has changed it.
+    pub(super) hash: u64,
     /// As in its [`Change`].
     is_string: bool,
 }
@@ -87,9 +92,11 @@ struct Change<'a> {
 
 impl Entry {
     pub(super) fn object<T: 'static>(&self) -> &T {
-        self.object
-            .downcast_ref()
-            .expect("a mirror decodes all objects as its one type")
+        self.object.downcast_ref().expect(OF_ONE_TYPE)
+    }
+
+    pub(super) fn shared<T: Send + Sync + 'static>(&self) -> Arc<T> {
+        Arc::clone(&self.object).downcast().expect(OF_ONE_TYPE)
     }
 }
 
@@ -199,6 +206,7 @@ impl<'a> Copier<'a> {
                     Entry {
                         object,
                         bytes,
+                        hash: BuildHasherDefault::<DefaultHasher>::new().hash_one(json),
                         is_string,
                     },
                 );

@@ -10,15 +10,6 @@ const LIST_BYTES_MAX: usize = 256 << 10;
 /// The memory of an entry beside its key, roughly.
 const ENTRY_BYTES: usize = 96;
 
-/// The keys whose objects may differ from those of an earlier view. See [`Mirror::take_changes`](crate::Mirror::take_changes).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ChangedKeys {
-    /// Any object may have been added, changed or removed.
-    All,
-    /// Only these. The view lacks a key if its object was removed.
-    Only(BTreeSet<String>),
-}
-
 /// A place among the changes that follow one whole result.
 #[derive(Clone, Copy)]
 pub(super) struct Mark {
@@ -63,16 +54,12 @@ impl RecentKeys {
         self.end.changes += 1;
     }
 
-    pub(super) fn since(&self, mark: Option<Mark>) -> ChangedKeys {
-        let mark = mark.filter(|it| it.result == self.end.result);
-        let count = mark.and_then(|it| usize::try_from(self.end.changes - it.changes).ok());
-        match count.filter(|count| *count <= self.newer.len() + self.older.len()) {
-            Some(count) => {
-                let keys = self.newer.iter().chain(&self.older);
-                ChangedKeys::Only(keys.take(count).cloned().collect())
-            }
-            None => ChangedKeys::All,
-        }
+    /// Returns the keys that have changed since a mark, or `None` if any key may have.
+    pub(super) fn since(&self, mark: Mark) -> Option<BTreeSet<&String>> {
+        let changes = (mark.result == self.end.result).then(|| self.end.changes - mark.changes)?;
+        let count = usize::try_from(changes).ok()?;
+        let keys = self.newer.iter().chain(&self.older);
+        (count <= self.newer.len() + self.older.len()).then(|| keys.take(count).collect())
     }
 }
 
@@ -91,10 +78,10 @@ mod tests {
         }
         // A list takes 256 of these keys, so the oldest 256 are gone.
         for (first, mark) in marks.into_iter().enumerate() {
-            let later = ChangedKeys::Only((first..700).map(key).collect());
-            let expected = if first < 256 { ChangedKeys::All } else { later };
-            assert!(recent.since(Some(mark)) == expected, "{first}");
-            assert_eq!(RecentKeys::default().since(Some(mark)), ChangedKeys::All);
+            let later = Vec::from_iter((first..700).map(key));
+            let expected = (first >= 256).then(|| later.iter().collect());
+            assert!(recent.since(mark) == expected, "{first}");
+            assert_eq!(RecentKeys::default().since(mark), None);
         }
     }
 }

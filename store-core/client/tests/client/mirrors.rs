@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::TryStreamExt as _;
 use proposer_testing::{Flow, Proxy};
 use statehouse::prelude::*;
+use store_client::MirrorChange;
 use store_client::{ClientError, MirrorView};
 
 use crate::service::*;
@@ -95,4 +96,25 @@ async fn a_restore_replaces_the_whole_result_and_pages_have_each_object() {
             .unwrap()),
         [1]
     );
+}
+
+#[tokio::test]
+async fn a_new_whole_result_gives_only_its_differences() {
+    let store = store();
+    let (port, commands) = serve(&store, keeping(9)).await;
+    let send = async |on, off| commands.send_without_id(&switch(on, off, 0)).await.unwrap();
+    send(1, 0).await;
+    send(2, 0).await;
+    let proxy = Proxy::new(port, Duration::ZERO);
+    let mut mirror = client(proxy.port())
+        .mirror::<Slot>("/events")
+        .await
+        .unwrap();
+    assert_eq!(soon(mirror.next_changes()).await.unwrap().len(), 2);
+    proxy.set(Flow::Refused);
+    proxy.cut();
+    send(3, 1).await;
+    proxy.set(Flow::Open);
+    let changes = soon(mirror.next_changes()).await.unwrap();
+    std::assert_matches!(&changes[..], [MirrorChange::Removed(old), MirrorChange::Added(new)] if (old.id, new.id) == (1, 3));
 }

@@ -1,7 +1,5 @@
 //! Keys and numbers that JSON could confuse, and changes that a mirror does not need.
 
-use std::collections::BTreeSet;
-
 use axum::Router;
 use axum::http::HeaderMap;
 use axum::routing::get;
@@ -9,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use statehouse::inspect::Feed;
 use statehouse::prelude::*;
 use statehouse::store::Key;
-use store_client::{ChangedKeys, ClientError, Mirror, RemoteCommand, SendError};
+use store_client::{ClientError, Mirror, MirrorChange, RemoteCommand, SendError};
 
 use crate::service::{assert_has, client, listen, soon};
 
@@ -68,6 +66,7 @@ async fn a_mirror_finds_each_key_by_its_json_and_never_merges_two() {
         keys.map(|key| view.get(key)),
         [Some(&1), Some(&2), Some(&3)]
     );
+    assert_eq!(view.get(&pair), Some(&1));
     let collision = put(&store, &Name::Text("80".into()), 4, 0);
     assert_has(
         &soon(mirror.wait_for(collision)).await.unwrap_err(),
@@ -76,31 +75,36 @@ async fn a_mirror_finds_each_key_by_its_json_and_never_merges_two() {
 }
 
 #[tokio::test]
-async fn a_mirror_names_the_keys_that_have_changed_where_it_can_see() {
-    let (store, mut mirror) = mirrored().await;
-    let only = |keys: &[&str]| {
-        ChangedKeys::Only(
-            keys.iter()
-                .map(|it| (*it).to_owned())
-                .collect::<BTreeSet<_>>(),
-        )
-    };
-    assert_eq!(mirror.take_changes().1, ChangedKeys::All);
-    let names = [1, 2, 3].map(Name::Number);
-    let versions = names.each_ref().map(|name| put(&store, name, 0, 0));
-    soon(mirror.wait_for(versions[2])).await.unwrap();
-    let mut clone = mirror.clone();
-    assert_eq!(mirror.take_changes().1, only(&["1", "2", "3"]));
+async fn a_mirror_gives_the_changes_that_it_can_see_with_their_old_objects() {
+    use MirrorChange::{Added, Removed};
 
-    put(&store, &names[0], 0, 9);
-    store.update(|tx| tx.delete::<Port>(&names[1])).unwrap();
-    soon(mirror.wait_for(put(&store, &names[2], 9, 0)))
+    let (store, mut mirror) = mirrored().await;
+    let names = [1, 2, 3].map(Name::Number);
+    put(&store, &names[0], 10, 0);
+    assert_eq!(
+        soon(mirror.next_changes()).await.unwrap(),
+        [Added(10.into())]
+    );
+    let mut clone = mirror.clone();
+    put(&store, &names[1], 20, 0);
+    soon(mirror.wait_for(put(&store, &names[2], 30, 0)))
         .await
         .unwrap();
-    let (view, changed) = mirror.take_changes();
-    assert_eq!((changed, view.get("2")), (only(&["2", "3"]), None));
-    assert_eq!(mirror.take_changes().1, only(&[]));
-    assert_eq!(clone.take_changes().1, only(&["1", "2", "3"]));
+    assert_eq!(mirror.take_changes(), [Added(20.into()), Added(30.into())]);
+
+    put(&store, &names[0], 10, 9);
+    store.update(|tx| tx.delete::<Port>(&names[1])).unwrap();
+    let view = soon(mirror.wait_for(put(&store, &names[2], 31, 0)))
+        .await
+        .unwrap();
+    let (old, new) = (30.into(), 31.into());
+    assert_eq!(
+        mirror.take_changes(),
+        [Removed(20.into()), MirrorChange::Changed { old, new }]
+    );
+    assert_eq!((view.get(&2), view.get(&names[2])), (None, Some(&31)));
+    assert_eq!(mirror.take_changes(), []);
+    assert_eq!(clone.take_changes(), [Added(31.into())]);
 }
 
 #[tokio::test]

@@ -315,16 +315,42 @@ async fn metrics_cover_commands() {
     }
     let metrics = text(&router, "/metrics", 200).await;
     for expected in [
-        r#"command_calls_total{outcome="refused"} 2"#,
-        r#"command_calls_total{outcome="applied"} 0"#,
+        r#"command_calls_total{command="Refuse",outcome="refused"} 2"#,
+        r#"command_calls_total{command="Refuse",outcome="applied"} 0"#,
         "command_calls_running 0",
         "command_oldest_receipt_age_seconds 60",
-        "command_duration_seconds_count 2",
-        r#"command_duration_seconds_bucket{le="0.00025"} 2"#,
-        r#"command_duration_seconds_bucket{le="+Inf"} 2"#,
+        r#"command_duration_seconds_count{command="Refuse"} 2"#,
+        r#"command_duration_seconds_bucket{le="0.00025",command="Refuse"} 2"#,
+        r#"command_duration_seconds_bucket{le="+Inf",command="Refuse"} 2"#,
     ] {
         assert!(metrics.lines().any(|line| line == expected), "{metrics}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_metrics_and_the_page_name_the_tasks_of_a_service() {
+    let (store, _) = start();
+    let mut service = store_service::Service::new(&store, &store_service::Shutdown::default());
+    let inspector = Inspector::new(&store).service(&service);
+    let router = Router::new().nest_service("/inspect", inspector.without_token().router());
+    let users = store_service::Reconciler::new(&store, store_core::Query::<User>::all());
+    service.reconcile("greeter", users, async |_, _| Ok(store_service::Next::Done));
+    service.leader_task("reporter", async |_, _| Err("no mail server".into()));
+    service.settle().await.unwrap();
+    let metrics = text(&router, "/metrics", 200).await;
+    for expected in [
+        r#"reconciler_run_duration_seconds_count{reconciler="greeter"} 3"#,
+        r#"task_active{task="reporter"} 1"#,
+        r#"task_failures_total{task="reporter"} 1"#,
+    ] {
+        assert!(metrics.lines().any(|line| line == expected), "{metrics}");
+    }
+    let overview = get(&router, "/api/overview").await;
+    assert_eq!(overview["reconcilers"][0]["name"], "greeter");
+    assert_eq!(
+        overview["tasks"],
+        json!([{ "name": "reporter", "is_active": true, "failures": 1 }])
+    );
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 //!
 //! | process | module | |
 //! |---|---|---|
-//! | the command | `command`, `restore_command` | parses the arguments into a request, and prints the answer |
+//! | the command | `command`, `object_command`, `restore_command` | parses the arguments into a request, and prints the answer |
 //! | the command | `client` | connects |
 //! | both | `message` | the request and the answers |
 //! | the service | `socket` | listens, and gives each connection a thread |
@@ -23,12 +23,14 @@ mod command;
 mod former_backup;
 #[cfg(feature = "raft")]
 pub(crate) mod init;
+mod object_command;
 mod restore_command;
 mod service;
 
 mod socket;
 
 pub use command::{AdminCommand, MemberCommand};
+pub use object_command::ObjectCommand;
 pub use restore_command::RestoreCommand;
 pub(crate) use socket::with_settings;
 pub use socket::{AdminServer, AdminSocket};

@@ -30,6 +30,7 @@ mod check;
 mod export;
 mod global_flags;
 mod import;
+mod objects;
 
 mod creation;
 mod format;
@@ -47,7 +48,9 @@ mod tables;
 mod terminal;
 mod values;
 
-pub use admin::{AdminCommand, AdminServer, AdminSocket, MemberCommand, RestoreCommand};
+pub use admin::{
+    AdminCommand, AdminServer, AdminSocket, MemberCommand, ObjectCommand, RestoreCommand,
+};
 pub use command::DataCommand;
 #[cfg(feature = "postgres")]
 pub use halt_commands::{RescuedCommand, ResumeCommand};

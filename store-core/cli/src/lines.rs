@@ -246,7 +246,7 @@ fn json_hash(text: &[u8]) -> Result<String> {
     Ok(format!("{hash:032x}"))
 }
 
-fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {
+pub(crate) fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {
     let (object, mut kept) = (F::read(given)?, Vec::with_capacity(given.len()));
     F::write(&object, &mut kept, &mut Numbers::default())?;
     json_fields::check(given, &kept, Refused::All, &|text| {

@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Subcommand;
 use store_core::Schema;
 
-use crate::admin::{AdminCommand, RestoreCommand};
+use crate::admin::{AdminCommand, ObjectCommand, RestoreCommand};
 use crate::command::DataCommand;
 
 /// Operate the running service, and check its data
@@ -20,6 +20,9 @@ pub enum ServiceCommand {
         reason = "a comment would replace the help of the command"
     )]
     Restore(RestoreCommand),
+    /// `get`, `list`, `history`, `put` and `delete`.
+    #[command(flatten)]
+    Object(ObjectCommand),
     /// `check`, `export` and `import`.
     #[command(flatten)]
     Data(DataCommand),
@@ -32,6 +35,7 @@ impl ServiceCommand {
         match self {
             Self::Admin(command) => command.run_and_exit(socket),
             Self::Restore(command) => command.run_and_exit(socket),
+            Self::Object(command) => command.run_and_exit(socket),
             Self::Data(command) => command.run_and_exit::<S>(),
         }
     }

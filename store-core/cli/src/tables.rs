@@ -47,17 +47,7 @@ impl<S: Schema> Table<S> {
     }
 
     pub(crate) fn find<'a>(tables: &'a [Self], name: &str) -> Result<&'a Self> {
-        tables
-            .iter()
-            .find(|table| table.name == name)
-            .ok_or_else(|| {
-                let names: Vec<_> = tables.iter().map(|table| table.name).collect();
-                format!(
-                    "there is no table `{name}`; this program has {}",
-                    names.join(", ")
-                )
-                .into()
-            })
+        Ok(&tables[ordinal_of::<S>(name)?])
     }
 
     /// Fails with a list of the duplicates and dangling references. `place` gets the ordinal and the key of each, and says where it is.
@@ -99,6 +89,18 @@ impl<S: Schema> Table<S> {
             unreadable: unreadable::<S, O>,
         }
     }
+}
+
+/// Returns the position of a table in the schema, or an error that names all tables.
+pub(crate) fn ordinal_of<S: Schema>(table: &str) -> Result<usize> {
+    let names = Vec::from_iter(S::def().kinds().iter().map(|kind| kind.table()));
+    let ordinal = names.iter().position(|name| *name == table);
+    Ok(ordinal.ok_or_else(|| {
+        format!(
+            "there is no table `{table}`; this program has {}",
+            names.join(", ")
+        )
+    })?)
 }
 
 /// Fails with a list of what the functions find, of which there is one for each table.

@@ -5,6 +5,7 @@ use store_core::{Schema, Store};
 
 use crate::Result;
 use crate::admin::status::check_leader;
+use crate::tables::ordinal_of;
 
 /// Calls `compact_now` of a log.
 pub(super) type Compaction = Box<dyn Fn() -> Result + Send + Sync>;
@@ -28,14 +29,7 @@ pub(super) fn compact<S: Schema>(
 }
 
 pub(super) fn rewrite<S: Schema>(store: &Store<S>, table: &str) -> Result<String> {
-    let names: Vec<_> = S::def().kinds().iter().map(|kind| kind.table()).collect();
-    let ordinal = names.iter().position(|name| *name == table);
-    let ordinal = ordinal.ok_or_else(|| {
-        format!(
-            "there is no table `{table}`; this program has {}",
-            names.join(", ")
-        )
-    })?;
+    let ordinal = ordinal_of::<S>(table)?;
     check_leader(store, "rewrites")?;
     let objects = offline::rewrite(store, ordinal)?;
     let plural = if objects == 1 { "" } else { "s" };

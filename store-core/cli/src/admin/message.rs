@@ -9,9 +9,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::admin::status::Status;
+use crate::objects;
 
-/// Far more than any request, or the status of a cluster.
-const LINE_BYTES_MAX: u64 = 1 << 20;
+/// Room for the largest object of a `put`, as a string.
+const LINE_BYTES_MAX: u64 = 64 << 20;
 /// How long a command waits for a new member to answer. A pod must start, and the DNS of Kubernetes caches its old address for 30 s.
 pub(super) const NEW_MEMBER_WAIT_SECONDS: u64 = 120;
 
@@ -59,13 +60,15 @@ pub(super) enum Request {
     Rewrite {
         table: String,
     },
+    /// Its output comes as [`Answer::Piece`].
+    Objects(objects::Request),
 }
 
 /// The last answer is `Status`, `Done` or `Failed`, or the `Position` that [`Request::PositionOf`] asks for.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Answer {
-    /// This many bytes of a backup follow the line.
+    /// This many bytes of a backup or of the output follow the line.
     Piece(u64),
     /// Follows the last piece of a backup.
     Position {
@@ -120,6 +123,10 @@ mod tests {
         assert_kept(include_str!("../../tests/fixtures/admin-1.jsonl"), 6);
         assert_kept(include_str!("../../tests/fixtures/admin-1-init.jsonl"), 2);
         assert_kept(include_str!("../../tests/fixtures/admin-1-builds.jsonl"), 2);
+        assert_kept(
+            include_str!("../../tests/fixtures/admin-1-objects.jsonl"),
+            5,
+        );
         assert_kept(include_str!("../../tests/fixtures/admin-1-place.jsonl"), 1);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
         assert_kept(

@@ -4,6 +4,7 @@ use std::io::{self, BufWriter, Write};
 use std::os::unix::net::UnixStream;
 
 use proposer::{Cluster, RequestError};
+use store_core::internal::COMMITS;
 use store_core::internal::offline::log_key;
 use store_core::{BackupError, BackupReport, Schema, Store};
 
@@ -14,6 +15,7 @@ use crate::admin::message::{self, Answer, Request};
 use crate::admin::restorer::Restorer;
 use crate::admin::status::{Status, noun};
 use crate::creation::Creation;
+use crate::objects;
 use crate::place::OpenPlace;
 use crate::prefix::Prefix;
 
@@ -45,6 +47,7 @@ impl<S: Schema> Service<S> {
     /// Returns the last answer. Sends the earlier ones to `stream`.
     pub(super) fn answer(&self, request: Request, stream: &UnixStream) -> Result<Answer> {
         let place = self.place.as_ref().map(|it| &it.place);
+        let cause = |name: &str| tracing::debug_span!(target: COMMITS, "subcommand", name);
         match (request, &self.member) {
             (Request::Status, member) => {
                 let advice = member.as_ref().and_then(|member| member.advice());
@@ -68,9 +71,16 @@ impl<S: Schema> Service<S> {
                 Ok(Answer::Done(format!("{report}\nepoch {epoch}{place}")))
             }
             (Request::Compact, _) => maintenance::compact(&self.store, self.compaction.as_ref()).map(Answer::Done),
-            (Request::Rewrite { table }, _) => maintenance::rewrite(&self.store, &table).map(Answer::Done),
+            (Request::Rewrite { table }, _) => cause("rewrite").in_scope(|| maintenance::rewrite(&self.store, &table)).map(Answer::Done),
+            (Request::Objects(request), _) => {
+                let mut out = BufWriter::with_capacity(PIECE_BYTES, Pieces(stream.try_clone()?));
+                let answered = objects::answer(&self.store, &request, &mut out);
+                out.flush()?;
+                answered.map(|()| Answer::Done(String::new()))
+            }
             (Request::PositionOf, _) => former_backup::answer(log_key(&self.store).as_ref(), stream),
             (Request::Restore { is_confirmed, key }, _) => {
+                let _cause = cause("restore").entered();
                 self.restorer.run(&self.store, place, stream, key.map(Into::into), is_confirmed).map(Answer::Done)
             }
             (request, Some(member)) => member.carry_out(request, stream).map(Answer::Done),
@@ -176,6 +186,7 @@ impl Member for std::sync::Arc<proposer_raft::Raft> {
             | Request::Backup { .. }
             | Request::PositionOf
             | Request::Compact
+            | Request::Objects(_)
             | Request::Rewrite { .. }
             | Request::Restore { .. }
             | Request::Init { .. } => {

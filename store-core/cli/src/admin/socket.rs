@@ -60,7 +60,7 @@ struct Running {
 struct Turn(Arc<Running>);
 
 impl<S: Schema> AdminSocket<S> {
-    /// Offers `status`, `backup`, `restore` and `rewrite` for a store on any log, and `hand-over` for an instance on PostgreSQL.
+    /// Offers `status`, `backup`, `restore`, `rewrite` and the commands for single objects for a store on any log, and `hand-over` for an instance on PostgreSQL.
     pub fn new(store: &Store<S>) -> Self {
         Self(Service {
             store: store.clone(),

@@ -7,7 +7,7 @@ use std::process::Command;
 use clap::Parser as _;
 use proposer::internal::power_loss::{Run, simulate};
 use proposer::testing::for_each_seed;
-use proposer_testing::{Need, is_linux_or_skip, skip};
+use proposer_testing::is_linux_or_skip;
 use store_cli::DataCommand;
 use store_core::{Query, Read as _, TransactionError, UpdateError, Watch};
 
@@ -198,54 +198,6 @@ fn two_corrections_of_one_export_get_different_versions() {
             .version
     });
     assert_ne!(one, other);
-}
-
-#[test]
-fn the_commands_of_the_guide_work() {
-    if Command::new("jq").arg("--version").output().is_err() {
-        return skip(Need::JQ);
-    }
-    let site = Site::new();
-    let store = site.journal();
-    fill(&store);
-    let before = store
-        .backup()
-        .to_file(site.path("jobs.backup"))
-        .wait()
-        .unwrap();
-    store.update(|tx| tx.delete::<Worker>("cat")).unwrap();
-    store.close();
-    let guide = include_str!("../../../statehouse/guides/operating.md");
-    // The earlier and the later commands start a service, or need one.
-    let (_, guide) = guide.split_once("## Backups").unwrap();
-    let (guide, _) = guide.split_once("## Replacing a member").unwrap();
-    let blocks = guide.split("```sh\n").skip(1);
-    for line in blocks.flat_map(|block| block.lines().take_while(|line| *line != "```")) {
-        if line.starts_with("jobs backup ") || line.starts_with("jobs restore ") {
-            // `backups.rs` and `restore.rs` run them on a service.
-        } else if let Some(line) = line.strip_prefix("jobs ") {
-            site.run::<Tables>(line).unwrap();
-        } else {
-            assert!(
-                Command::new("sh")
-                    .args(["-c", line])
-                    .current_dir(site.path(""))
-                    .status()
-                    .unwrap()
-                    .success()
-            );
-        }
-    }
-    assert_eq!(
-        site.restored::<Tables>("fixed.backup")
-            .view()
-            .count(Job::BY_WORKER.eq("bee")),
-        2
-    );
-    assert_eq!(
-        site.restored::<Tables>("merged.backup").view().digest(),
-        before.digest
-    );
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use statehouse::client::{
-    ChangedKeys, Client, ClientError, RemoteCommand, RequestId, SendError, StoreRefusal,
+    Client, ClientError, MirrorChange, RemoteCommand, RequestId, SendError, StoreRefusal,
 };
 use tokio::time::{sleep, timeout};
 
@@ -79,24 +79,17 @@ async fn send_heartbeats(client: Client) {
 async fn work(client: &Client) -> Result<!, Box<dyn Error + Send + Sync>> {
     let mut jobs = client.mirror::<Job>("/jobs").await?;
     loop {
-        if jobs.is_current() {
-            let (view, changed) = jobs.take_changes();
-            let new: Vec<_> = match &changed {
-                ChangedKeys::All => view.iter().map(|(_, job)| job).collect(),
-                ChangedKeys::Only(keys) => keys.iter().filter_map(|key| view.get(key)).collect(),
+        for change in jobs.next_changes().await? {
+            let MirrorChange::Added(job) = change else {
+                continue;
             };
-            for &Job { id } in new {
-                println!("running job {id}");
-                match client
-                    .send(&RequestId::random(), &Report::Finish { id })
-                    .await
-                {
-                    // A refusal says that the job is gone.
-                    Ok(_) | Err(SendError::Refused(_)) => {}
-                    Err(error) => return Err(error.into()),
-                }
+            println!("running job {}", job.id);
+            let finish = Report::Finish { id: job.id };
+            match client.send(&RequestId::random(), &finish).await {
+                // A refusal says that the job is gone.
+                Ok(_) | Err(SendError::Refused(_)) => {}
+                Err(error) => return Err(error.into()),
             }
         }
-        jobs.changed().await?;
     }
 }

@@ -9,15 +9,12 @@ use std::time::Duration;
 use axum::extract::{Path, State};
 use axum::routing::{get, put};
 use axum::{Json, Router};
-use futures_util::FutureExt as _;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use statehouse::inspect::{Feed, HttpError};
+use statehouse::inspect::{Feed, HttpError, serve};
 use statehouse::prelude::*;
 use statehouse::raft::Authority;
-use statehouse::service::{StoreRefusal, compare_members};
-use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
+use statehouse::service::{Service, Shutdown, StoreRefusal};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 struct Note {
@@ -66,14 +63,9 @@ async fn main() -> Result<(), Failure> {
     }
     let store = Store::<Tables>::new(member.dir(&id).open_or_create()?)?;
 
-    let mut terminate = signal(SignalKind::terminate())?;
-    let stop = async move { _ = terminate.recv().await }.shared();
+    let shutdown = Shutdown::on_sigterm(Duration::from_secs(5))?;
+    let mut service = Service::new(&store, &shutdown);
     let revision: u64 = env::var("REVISION").map_or(Ok(1), |text| text.parse())?;
-    tokio::spawn(compare_members(
-        &store,
-        &revision.to_string(),
-        Duration::from_mins(10),
-    ));
     let notes = Feed::new(&store).public_keys();
     let notes = notes.map(move |note: &Note| match revision {
         1 => json!({ "text": note.text }),
@@ -90,26 +82,14 @@ async fn main() -> Result<(), Failure> {
         let failed = |error| HttpError::new(axum::http::StatusCode::INTERNAL_SERVER_ERROR, error);
         saved.map(drop).map_err(failed)
     };
-    let inspector = Inspector::new(&store).table::<Note>();
+    let inspector = Inspector::new(&store).table::<Note>().service(&service);
     let routes = Router::new()
         .route("/notes", get(page))
         .route("/events", get(events))
         .route("/notes/{id}", put(write).with_state(Commands::new(&store)))
         .route("/backup", put(backup).with_state(store.clone()))
-        .with_state(notes.resumable(revision).stop_on(stop.clone()))
-        .merge(inspector.stop_on(stop.clone()).without_token().router());
-    let server = axum::serve(
-        TcpListener::bind(format!("127.0.0.1:811{id}")).await?,
-        routes,
-    );
-    // A client that does not read would block the shutdown forever.
-    let deadline = stop
-        .clone()
-        .then(|()| tokio::time::sleep(Duration::from_secs(5)));
-    tokio::select! {
-        ended = server.with_graceful_shutdown(stop) => ended?,
-        () = deadline => {}
-    }
-    store.close();
-    Ok(())
+        .with_state(notes.resumable(revision).stop_on(shutdown.begun()))
+        .merge(inspector.without_token().router());
+    serve(&mut service, &format!("127.0.0.1:811{id}"), routes).await?;
+    service.run().await
 }

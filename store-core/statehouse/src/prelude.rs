@@ -16,8 +16,8 @@ pub use crate::raft::{MemberId, Raft};
 #[cfg(feature = "service")]
 #[doc(no_inline)]
 pub use crate::service::{
-    CommandError, Commands, ExecuteError, Failure, Item, Next, Receipt, Reconciler, RequestId,
-    TypedCommand,
+    CommandContext, CommandError, Commands, ContextCommand, ExecuteError, Failure, Item, Next,
+    Receipt, Reconciler, RequestId, TypedCommand,
 };
 // `Read as _` keeps the methods in scope where `std::io::Read` hides the name.
 #[doc(no_inline)]

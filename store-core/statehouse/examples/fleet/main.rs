@@ -1,6 +1,5 @@
 //! The service of the guide "Agents". `cargo run -p statehouse --example fleet -- --help` lists its settings.
 
-mod liveness;
 mod routes;
 mod tables;
 #[cfg(test)]
@@ -10,10 +9,9 @@ use std::time::Duration;
 
 use clap::Parser;
 use statehouse::cli::{StoreCommand, StoreSettings};
-use statehouse::inspect::{command_route, probes};
+use statehouse::inspect::{command_route, serve};
 use statehouse::prelude::*;
-use statehouse::service::{Shutdown, while_leading};
-use tokio::net::TcpListener;
+use statehouse::service::{Service, Shutdown};
 
 use crate::tables::{Agent, Job, Tables, Token};
 
@@ -53,36 +51,13 @@ async fn run(args: Args) -> Result<(), Failure> {
         return Ok(());
     };
     let store = open.store();
-    let commands = Commands::new(store);
-    let agents = routes::for_agents(store, &commands, &shutdown).merge(probes(store));
-    let page = Inspector::new(store)
-        .table::<Agent>()
-        .table::<Token>()
-        .table::<Job>()
-        .without_token();
-    let operator =
-        command_route(commands).nest_service("/inspect", page.stop_on(shutdown.begun()).router());
-    let serve = async |address: &str, routes| -> Result<(), Failure> {
-        let listener = TcpListener::bind(address).await;
-        let listener = listener.map_err(|error| format!("cannot listen at {address}: {error}"))?;
-        println!("listening at {address}");
-        Ok(axum::serve(listener, routes)
-            .with_graceful_shutdown(shutdown.begun())
-            .await?)
-    };
-    let serving = async {
-        tokio::try_join!(
-            serve(&args.listen, agents),
-            serve(&args.listen_operator, operator)
-        )
-    };
-    tokio::select! {
-        served = serving => {
-            served?;
-        }
-        () = shutdown.deadline() => {}
-        end = while_leading(store, |_| liveness::find_silent_agents(store)) => return Err(end.into()),
-    }
-    store.close();
-    Ok(())
+    let mut service = Service::new(store, &shutdown);
+    let commands = tables::commands(store, &mut service);
+    let agents = routes::for_agents(store, &commands, &shutdown);
+    serve(&mut service, &args.listen, agents).await?;
+    let page = Inspector::new(store).service(&service).commands(&commands);
+    let page = page.table::<Agent>().table::<Token>().table::<Job>();
+    let operator = command_route(commands).nest_service("/inspect", page.without_token().router());
+    serve(&mut service, &args.listen_operator, operator).await?;
+    service.run().await
 }

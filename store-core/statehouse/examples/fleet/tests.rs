@@ -8,23 +8,29 @@ use std::fs;
 use std::path::Path;
 
 use statehouse::client::{Client, ClientError, SendError};
+use statehouse::inspect::token_hash;
 use statehouse::raft::testing::TestCluster;
 use tokio::time::{Instant, advance, sleep, timeout};
 
 use super::*;
-use crate::routes::{for_agents, hash_of};
-use crate::tables::{Report, Request};
+use crate::routes::for_agents;
+use crate::tables::Request;
 
 struct Fleet {
     store: Store<Tables>,
     commands: Commands<Request>,
+    service: Service<Tables>,
 }
 
 impl Fleet {
     fn new(store: &Store<Tables>) -> Self {
-        let commands = Commands::new(store);
-        let store = store.clone();
-        Self { store, commands }
+        let mut service = Service::new(store, &Shutdown::default());
+        let (commands, store) = (tables::commands(store, &mut service), store.clone());
+        Self {
+            store,
+            commands,
+            service,
+        }
     }
 
     async fn send(&self, request: Request) {
@@ -35,7 +41,7 @@ impl Fleet {
     }
 
     async fn grant(&self, agent: &str, token: &str) {
-        let hash = hash_of(token);
+        let hash = token_hash(token);
         self.send(Request::Grant {
             agent: agent.into(),
             hash,
@@ -51,12 +57,10 @@ impl Fleet {
         .await;
     }
 
-    async fn serve(&self) -> String {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        let routes = for_agents(&self.store, &self.commands, &Shutdown::new(Duration::ZERO));
-        tokio::spawn(axum::serve(listener, routes).into_future());
-        url
+    async fn serve(&mut self) -> String {
+        let routes = for_agents(&self.store, &self.commands, self.service.shutdown());
+        let address = serve(&mut self.service, "127.0.0.1:0", routes).await;
+        format!("http://{}", address.unwrap())
     }
 
     fn is_present(&self, agent: &str) -> bool {
@@ -80,7 +84,7 @@ async fn until(holds: impl Fn() -> bool) {
 
 #[tokio::test]
 async fn an_agent_sees_and_finishes_only_its_own_jobs_until_its_token_is_revoked() {
-    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    let mut fleet = Fleet::new(&Store::in_memory().unwrap());
     let (url, dir) = (fleet.serve().await, tempfile::tempdir().unwrap());
     for (id, name) in [(1, "ant"), (2, "bee")] {
         fleet.grant(name, name).await;
@@ -104,7 +108,7 @@ async fn an_agent_sees_and_finishes_only_its_own_jobs_until_its_token_is_revoked
 
     fleet
         .send(Request::Revoke {
-            hash: hash_of("ant"),
+            hash: token_hash("ant"),
         })
         .await;
     until(|| {
@@ -131,8 +135,8 @@ async fn an_agent_sees_and_finishes_only_its_own_jobs_until_its_token_is_revoked
 
 #[tokio::test]
 async fn a_grant_takes_only_a_hash() {
-    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
-    let uncut = format!("{}  -", hash_of("token"));
+    let fleet = Fleet::new(&Store::in_memory().unwrap());
+    let uncut = format!("{}  -", token_hash("token"));
     for hash in [String::new(), "my token".into(), "g".repeat(64), uncut] {
         let agent = "ant".to_owned();
         let grant = Request::Grant { agent, hash };
@@ -143,7 +147,7 @@ async fn a_grant_takes_only_a_hash() {
 /// The request ID of such an agent was too long, so it repeated its job for ever.
 #[tokio::test]
 async fn an_agent_with_a_long_name_finishes_its_job() {
-    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    let mut fleet = Fleet::new(&Store::in_memory().unwrap());
     let (name, dir) = ("n".repeat(200), tempfile::tempdir().unwrap());
     fleet.grant(&name, "token").await;
     fleet.submit(1, &name).await;
@@ -154,7 +158,7 @@ async fn an_agent_with_a_long_name_finishes_its_job() {
 
 #[tokio::test]
 async fn the_scheme_has_any_case_and_the_token_is_never_empty() {
-    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    let mut fleet = Fleet::new(&Store::in_memory().unwrap());
     fleet.grant("ant", "token").await;
     fleet.grant("bee", "").await;
     let url = fleet.serve().await;
@@ -170,10 +174,10 @@ async fn the_scheme_has_any_case_and_the_token_is_never_empty() {
 async fn the_agent_works_through_a_follower() {
     let cluster = TestCluster::start(Store::<Tables>::new);
     let members = cluster.members();
-    let fleets: Vec<_> = members.iter().map(|it| Fleet::new(&it.store)).collect();
+    let mut fleets: Vec<_> = members.iter().map(|it| Fleet::new(&it.store)).collect();
     _ = cluster.leader();
     let fleet = fleets
-        .iter()
+        .iter_mut()
         .find(|it| it.store.leading_term().is_none())
         .unwrap();
     let dir = tempfile::tempdir().unwrap();
@@ -192,15 +196,11 @@ async fn the_agent_works_through_a_follower() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_silent_agent_is_gone_and_heartbeats_write_nothing() {
-    let fleet = Fleet::new(&Store::new(Loopback::new()).unwrap());
+    let fleet = Fleet::new(&Store::in_memory().unwrap());
     let beat = async |agent: &str| {
-        let request = Request::Report {
-            agent: agent.into(),
-            report: Report::Heartbeat,
-        };
-        fleet
-            .commands
-            .send_without_id(&request)
+        let commands = fleet.commands.for_caller(agent);
+        commands
+            .send_without_id(&Request::Heartbeat)
             .await
             .unwrap()
             .version
@@ -209,22 +209,28 @@ async fn only_a_silent_agent_is_gone_and_heartbeats_write_nothing() {
         fleet.grant(agent, agent).await;
         beat(agent).await;
     }
-    let story = async {
-        let (began, version) = (Instant::now(), fleet.store.view().version());
-        while fleet.is_present("silent") {
-            assert_eq!(beat("healthy").await, version);
-            sleep(Duration::from_secs(5)).await;
-        }
-        assert_eq!(began.elapsed().as_secs(), 35);
-        // The leader's process stands still.
-        advance(Duration::from_hours(1)).await;
+    let (began, version) = (Instant::now(), fleet.store.view().version());
+    while fleet.is_present("silent") {
+        assert_eq!(beat("healthy").await, version);
         sleep(Duration::from_secs(5)).await;
-        assert!(fleet.is_present("healthy"));
-        beat("silent").await;
-        assert!(fleet.is_present("silent"));
-    };
-    tokio::select! {
-        () = liveness::find_silent_agents(&fleet.store) => unreachable!(),
-        () = story => {}
     }
+    assert_eq!(began.elapsed().as_secs(), 35);
+    // The leader's process stands still.
+    advance(Duration::from_hours(1)).await;
+    sleep(Duration::from_secs(5)).await;
+    assert!(fleet.is_present("healthy"));
+    beat("silent").await;
+    assert!(fleet.is_present("silent"));
+}
+
+#[tokio::test]
+async fn an_agent_cannot_send_the_requests_of_the_operator() {
+    let fleet = Fleet::new(&Store::in_memory().unwrap());
+    let (agent, hash) = ("ant".to_owned(), token_hash("own"));
+    let commands = fleet.commands.for_caller(&agent);
+    commands
+        .send_without_id(&Request::Grant { agent, hash })
+        .await
+        .unwrap_err();
+    assert!(fleet.store.view().is_empty::<Token>());
 }

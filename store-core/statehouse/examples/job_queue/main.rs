@@ -9,9 +9,10 @@ use std::{env, time::Duration};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use statehouse::client::{Client, RemoteCommand, SendError::Refused};
+use statehouse::inspect::serve;
 use statehouse::prelude::*;
 use statehouse::raft::{Key, RaftBuilder, testing::TestCluster};
-use statehouse::service::TestClock;
+use statehouse::service::{Service, Shutdown, TestClock};
 use tokio::time::{sleep, timeout};
 
 use crate::queue::{Action, Job, QueueError, Submission, Tenant};
@@ -48,9 +49,10 @@ async fn play(many: usize) -> Result<(), Failure> {
     let cluster = TestCluster::start(move |raft| Store::with_options(raft, options.clone()));
     let (members, mut addresses) = (cluster.members(), Vec::new());
     for member in &members {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
-        addresses.push(listener.local_addr()?);
-        tokio::spawn(axum::serve(listener, service::start(&member.store)).into_future());
+        let mut tasks = Service::new(&member.store, &Shutdown::default());
+        let routes = service::start(&member.store, &mut tasks);
+        addresses.push(serve(&mut tasks, "127.0.0.1:0", routes).await?);
+        tokio::spawn(tasks.run());
     }
     let tenant = |name| Client::new(addresses.iter().map(|at| format!("http://{at}/{name}")));
     let (ant, bee, store) = (tenant("ant")?, tenant("bee")?, &members[2].store);

@@ -9,28 +9,29 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use statehouse::inspect::{Feed, HttpError, serve_command};
 use statehouse::prelude::*;
-use statehouse::service::expire;
+use statehouse::service::{Service, expire};
 
 use crate::queue::{Action, Job, Request, Stage, Tables, Tenant};
 
-/// Starts the background work, which ends with the store, and returns the routes.
-pub(crate) fn start(store: &Store<Tables>) -> Router {
-    let (waking, purging) = (store.clone(), store.clone());
+/// Starts the background work, and returns the routes.
+pub(crate) fn start(store: &Store<Tables>, service: &mut Service<Tables>) -> Router {
     let hidden = Reconciler::new(store, Job::BY_READY_AT.all());
     let closed = Reconciler::new(store, Tenant::BY_IS_CLOSED.eq(&true));
-    tokio::spawn(hidden.run(move |job| wake(waking.clone(), job)));
-    tokio::spawn(closed.run(move |tenant| purge(purging.clone(), tenant)));
-    tokio::spawn(expire::<Job, _>(store));
+    service.reconcile("wake", hidden, wake);
+    service.reconcile("purge", closed, purge);
+    // No client renews a job, so its expiry needs no grace.
+    let expiry = expire::<Job, _>(store);
+    service.task("expiry", async { Err(expiry.await.into()) });
 
     let commands = Commands::new(store);
-    let inspector = Inspector::new(store).commands(&commands).without_token();
+    let inspector = Inspector::new(store).commands(&commands).service(service);
     Router::new()
         .route("/{tenant}/requests/{id}", post(send).with_state(commands))
         .route("/{tenant}/jobs", get(list))
         .route("/{tenant}/events", get(events).with_state(Feed::new(store)))
         .route("/ready", get(ready))
         .with_state(store.clone())
-        .merge(inspector.router())
+        .merge(inspector.without_token().router())
 }
 
 /// Makes a job ready when its delay or its claim has ended.

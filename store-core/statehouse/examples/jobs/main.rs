@@ -127,7 +127,9 @@ impl TypedCommand for Request {
     }
 }
 
-async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
+use statehouse::service::{Service, Shutdown};
+
+async fn run_job(store: Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
     // The job has left the query, for example because it is done, or it was deleted.
     if item.is_gone {
         return Ok(Next::Done);
@@ -146,8 +148,7 @@ use axum::extract::{self, Path};
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use axum::routing::get;
-use statehouse::inspect::{Feed, HttpError, command_route, problem_details};
-use statehouse::service::Shutdown;
+use statehouse::inspect::{Feed, HttpError, command_route, problem_details, serve};
 
 async fn jobs(
     feed: extract::State<Feed<Job, Tables>>,
@@ -165,36 +166,33 @@ async fn events(
     feed.stream(Job::BY_WORKER.eq(&worker), &headers)
 }
 
-async fn serve(store: &Store<Tables>, address: &str, shutdown: &Shutdown) -> Result<(), Failure> {
+async fn start(store: &Store<Tables>, address: &str, shutdown: &Shutdown) -> Result<(), Failure> {
     let watched = store.clone();
     std::thread::spawn(move || watch_workers(&watched, |all| println!("{} workers", all.len())));
+    let mut service = Service::new(store, shutdown);
     // The service itself runs the jobs of the worker `ant`. Step 9 adds another worker.
     let waiting = Job::BY_STATE.eq(&State::Waiting);
     let reconciler = Reconciler::new(store, waiting.and(Job::BY_WORKER.eq("ant")));
+    service.reconcile("jobs", reconciler, run_job);
+    let commands = Commands::<Request>::new(store);
     let token = RequestId::random(); // Any secret text will do.
     eprintln!("the live page is at http://{address}/inspect#token={token}");
     let inspector = Inspector::new(store)
         .token(token.as_str())
         .table::<Worker>()
         .table::<Job>()
-        .reconciler("jobs", reconciler.status());
+        .commands(&commands)
+        .service(&service);
     let routes = Router::new()
         .route("/workers/{name}/jobs", get(jobs))
         .route("/workers/{name}/events", get(events))
         .with_state(Feed::new(store).stop_on(shutdown.begun()))
-        .merge(command_route(Commands::<Request>::new(store))) // `POST /requests/ID`.
+        .merge(command_route(commands)) // `POST /requests/ID`.
         .layer(axum::middleware::from_fn(problem_details))
         .merge(statehouse::inspect::probes(store)) // `/healthz` and `/readyz`.
-        .nest_service("/inspect", inspector.stop_on(shutdown.begun()).router());
-    let listener = tokio::net::TcpListener::bind(address).await;
-    let listener = listener.map_err(|error| format!("cannot listen at {address}: {error}"))?;
-    tokio::select! {
-        served = axum::serve(listener, routes).with_graceful_shutdown(shutdown.begun()) => served?,
-        () = shutdown.deadline() => {} // A stalled client would block the shutdown forever.
-        end = reconciler.run(|item| run_job(store, item)) => return Err(end.into()), // The store has stopped.
-    }
-    store.close();
-    Ok(())
+        .nest_service("/inspect", inspector.router());
+    serve(&mut service, address, routes).await?;
+    service.run().await // Until the shutdown, or the first failure.
 }
 
 use clap::Parser;
@@ -230,7 +228,7 @@ async fn run(args: Args) -> Result<(), Failure> {
     // Before the start, because the first process of a container ignores a signal without a handler.
     let shutdown = Shutdown::on_sigterm(std::time::Duration::from_secs(5))?;
     match args.store.open_until(shutdown.begun()).await? {
-        Some(open) => serve(open.store(), &args.listen, &shutdown).await,
+        Some(open) => start(open.store(), &args.listen, &shutdown).await,
         None => Ok(()), // SIGTERM has interrupted the start.
     }
 }

@@ -10,7 +10,7 @@ fn open(dir: &str) -> Result<Store<Tables>, StartError> {
 
 #[tokio::test]
 async fn a_retry_gets_the_first_reply() -> Result<(), Failure> {
-    let store = Store::<Tables>::new(Loopback::new())?;
+    let store = Store::<Tables>::in_memory()?;
     let commands = Commands::new(&store);
 
     let (id, join) = (RequestId::random(), Request::Join { name: "ant".into() });
@@ -29,12 +29,12 @@ async fn a_retry_gets_the_first_reply() -> Result<(), Failure> {
 
 #[tokio::test]
 async fn a_waiting_job_is_run() -> Result<(), Failure> {
-    let store = Store::<Tables>::new(Loopback::new())?;
+    let store = Store::<Tables>::in_memory()?;
+    let mut service = Service::new(&store, &Shutdown::default());
     let reconciler = Reconciler::new(&store, Job::BY_STATE.eq(&State::Waiting));
-    let (status, handle) = (reconciler.status(), store.clone());
-    tokio::spawn(async move { reconciler.run(|item| run_job(&handle, item)).await });
+    service.reconcile("jobs", reconciler, run_job);
 
-    let submitted = store.update_async(|tx| {
+    store.update(|tx| {
         tx.create(Worker {
             name: "ant".into(),
             meta: Meta::default(),
@@ -45,8 +45,8 @@ async fn a_waiting_job_is_run() -> Result<(), Failure> {
             worker: "ant".into(),
             state: State::Waiting,
         })
-    });
-    status.wait_for(submitted.await?.version).await?;
+    })?;
+    service.settle().await?;
     assert_eq!(store.view().count(Job::BY_STATE.eq(&State::Done)), 1);
     Ok(())
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use clap::Parser;
 use statehouse::cli::{StoreCommand, StoreSettings};
-use statehouse::service::{Failure, Shutdown, compare_members};
+use statehouse::inspect::serve;
+use statehouse::service::{Failure, Service, Shutdown};
 use tracing_subscriber::EnvFilter;
 
 /// Runs jobs
@@ -40,37 +41,21 @@ async fn main() -> std::io::Result<()> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| "info,openraft=off".into());
     let log = tracing_subscriber::fmt().with_env_filter(filter);
     log.with_ansi(false).init();
-    let served = serve(settings, shutdown).await;
+    let served = run(settings, shutdown).await;
     let served = served.inspect_err(|error| eprintln!("error: {error}"));
     std::process::exit(served.is_err().into())
 }
 
-async fn serve(settings: Settings, shutdown: Shutdown) -> Result<(), Failure> {
+async fn run(settings: Settings, shutdown: Shutdown) -> Result<(), Failure> {
     let Some(open) = settings.store.open_until(shutdown.begun()).await? else {
         return Ok(());
     };
-    let store = open.store();
-    let release = env!("CARGO_PKG_VERSION");
-    tokio::spawn(compare_members(store, release, Duration::from_mins(10)));
-
-    let (api, inspector, work) = service::build(store, &shutdown);
-    let api = listen(&settings.listen_http, api, &shutdown);
+    let mut service = Service::new(open.store(), &shutdown);
+    let (api, inspector) = service::build(open.store(), &mut service);
+    serve(&mut service, &settings.listen_http, api).await?;
     let metrics = inspector.monitoring();
-    let metrics = listen(&settings.listen_monitoring, metrics, &shutdown);
+    serve(&mut service, &settings.listen_monitoring, metrics).await?;
     let page = inspector.without_token().router(); // By default, only the pod itself reaches this port.
-    let page = listen(&settings.listen_page, page, &shutdown);
-    tokio::select! {
-        served = async { tokio::try_join!(api, metrics, page) } => served.map(drop)?,
-        () = shutdown.deadline() => {} // A stalled client would block the shutdown forever.
-        failure = work => return Err(failure), // The store has stopped.
-    }
-    store.close(); // A leader hands over here.
-    Ok(())
-}
-
-async fn listen(address: &str, routes: axum::Router, shutdown: &Shutdown) -> Result<(), Failure> {
-    let listener = tokio::net::TcpListener::bind(address).await;
-    let listener = listener.map_err(|error| format!("cannot listen at {address}: {error}"))?;
-    let server = axum::serve(listener, routes);
-    Ok(server.with_graceful_shutdown(shutdown.begun()).await?)
+    serve(&mut service, &settings.listen_page, page).await?;
+    service.run().await // At the shutdown, a leader hands over.
 }

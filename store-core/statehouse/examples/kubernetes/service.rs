@@ -8,7 +8,7 @@ use axum::routing::get;
 use serde::{Deserialize, Serialize};
 use statehouse::inspect::{Feed, HttpError, command_route, probes, problem_details};
 use statehouse::prelude::*;
-use statehouse::service::{Shutdown, StoreRefusal};
+use statehouse::service::{Service, StoreRefusal};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 pub(crate) struct Job {
@@ -40,28 +40,27 @@ impl TypedCommand for Submit {
     }
 }
 
-/// Returns the API, the inspector, and the work that runs until the store stops. The API has no authentication, so add yours.
+/// Starts the reconciler, and returns the API and the inspector. The API has no authentication, so add yours.
 pub(crate) fn build(
     store: &Store<Tables>,
-    shutdown: &Shutdown,
-) -> (Router, Inspector<Tables>, impl Future<Output = Failure>) {
+    service: &mut Service<Tables>,
+) -> (Router, Inspector<Tables>) {
     let commands = Commands::<Submit>::new(store);
     let reconciler = Reconciler::new(store, Job::BY_IS_DONE.eq(&false));
+    service.reconcile("jobs", reconciler, run_job);
     let inspector = Inspector::new(store)
         .table::<Job>()
         .commands(&commands)
-        .reconciler("jobs", reconciler.status())
-        .stop_on(shutdown.begun());
-    let feed = Feed::new(store).stop_on(shutdown.begun());
+        .service(service);
+    let feed = Feed::new(store).stop_on(service.shutdown().begun());
     let api = probes(store)
         .merge(command_route(commands))
         .route("/jobs", get(jobs).with_state(feed))
         .layer(axum::middleware::from_fn(problem_details));
-    let work = async { reconciler.run(|item| run_job(store, item)).await.into() };
-    (api, inspector, work)
+    (api, inspector)
 }
 
-async fn run_job(store: &Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
+async fn run_job(store: Store<Tables>, item: Item<Job>) -> Result<Next, Failure> {
     if !item.is_gone {
         let mut done = Job::clone(&item.object);
         done.is_done = true;

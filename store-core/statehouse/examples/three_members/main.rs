@@ -12,10 +12,9 @@ use axum::http::{HeaderMap, Uri};
 use axum::response::IntoResponse;
 use axum::routing::get;
 use serde::{Deserialize, Serialize};
-use statehouse::inspect::{Feed, command_route};
+use statehouse::inspect::{Feed, command_route, serve};
 use statehouse::prelude::*;
-use statehouse::service::{Refusal, StoreRefusal};
-use tokio::net::TcpListener;
+use statehouse::service::{Refusal, Service, Shutdown, StoreRefusal};
 
 /// A lease. It ends if its holder does not renew it for `seconds`.
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
@@ -144,7 +143,7 @@ impl TypedCommand for Request {
 }
 
 /// Ends a lease that nobody has renewed. A new leader counts from zero, so no lease ends early.
-async fn expire(store: &Store<Tables>, item: Item<Lock>) -> Result<Next, Failure> {
+async fn expire(store: Store<Tables>, item: Item<Lock>) -> Result<Next, Failure> {
     let lock = &item.object;
     let lease = Duration::from_secs(lock.seconds.into());
     if item.is_gone {
@@ -193,23 +192,23 @@ const MEMBERS: [(MemberId, &str); 3] = [
 async fn run(id: MemberId, dir: &str, address: &str) -> Result<(), Failure> {
     let member = Raft::builder(id).members(&MEMBERS).dir(dir);
     let store = Store::<Tables>::new(member.open_or_create()?)?;
-    let expiry = Reconciler::new(&store, Query::<Lock>::all());
+    let mut service = Service::new(&store, &Shutdown::default());
+    let locks = Reconciler::new(&store, Query::<Lock>::all());
+    service.reconcile("expiry", locks, expire);
     let commands = Commands::<Request>::new(&store);
     let inspector = Inspector::new(&store)
         .table::<Lock>()
         .table::<Endpoint>()
         .commands(&commands)
-        .reconciler("expiry", expiry.status());
+        .service(&service);
     let routes = Router::new()
         .route("/services/{name}", get(endpoints))
         .route("/services/{name}/events", get(events))
         .with_state(Feed::new(&store))
         .merge(command_route(commands))
         .merge(inspector.without_token().router());
-    tokio::select! {
-        served = axum::serve(TcpListener::bind(address).await?, routes) => Ok(served?),
-        end = expiry.run(|item| expire(&store, item)) => Err(end.into()),
-    }
+    serve(&mut service, address, routes).await?;
+    service.run().await
 }
 
 fn main() -> Result<(), Failure> {

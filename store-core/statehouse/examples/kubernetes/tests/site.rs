@@ -149,7 +149,7 @@ impl Program {
     /// Waits until the program serves, or has failed.
     pub(super) fn start(&self) -> Result<Running, String> {
         let (settings, stop) = (self.settings(&[]), Shutdown::new(PATIENCE));
-        let served = serve(settings, stop.clone());
+        let served = crate::run(settings, stop.clone());
         let thread = thread::spawn(|| tokio::runtime::Runtime::new()?.block_on(served));
         until("the start", || {
             (thread.is_finished() || self.call("GET /healthz", "").is_some()).then_some(())

@@ -39,7 +39,7 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           # As in .ci/run.
-          tool: cargo-deny@0.19.0
+          tool: cargo-deny@0.19.0,mdbook@0.5.2
       - name: Allow user namespaces
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
@@ -55,6 +55,7 @@ jobs:
           - verify
           - verify upgrade
           - verify mutations
+          - verify tutorial
           - verify page
           - verify minimum-versions
           - verify sanitizers
@@ -71,7 +72,7 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 26
-      - run: sudo apt-get update && sudo apt-get install -y faketime nginx valgrind
+      - run: sudo apt-get update && sudo apt-get install -y faketime nginx postgresql valgrind
       - name: Allow user namespaces
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: cargo xtask ${{ matrix.command }}

@@ -1,4 +1,21 @@
-//! A control plane in 100 lines, with threads and no async runtime. The guide "Your own control plane" shows how to use it.
+//! A control plane in 100 lines, with threads and no async runtime.
+//!
+//! Start it with `cargo run -p store-core --example own_control_plane`, and send requests from another terminal:
+//!
+//! ```console
+//! $ curl -X PUT localhost:8080/jobs/build
+//! 1@1766289600123456789
+//! build:
+//! $ curl -X PUT localhost:8080/workers/ant
+//! 2@1766289600123456789
+//! build:
+//! $ curl localhost:8080/jobs
+//! 3@1766289600123456789
+//! build: ant
+//! ```
+//!
+//! The first line of a response is a position. `GET /jobs/POSITION` waits until a job changes after it, at most 30 seconds. A second `PUT`
+//! of a job makes it wait for a worker again.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};

@@ -1,7 +1,7 @@
 //! The encoding of objects that `#[derive(Object)]` uses: `MessagePack` with the names of the fields.
 //!
 //! Because each field has its name, another release of a program can add, remove, reorder and rename fields.
-//! [Changing a table](crate::guides::changing_a_table) shows how.
+//! The guide "Changing a table" shows how.
 //!
 //! A field with `#[serde(skip)]` gets its default on the way. Unless the table is declared exact, the store keeps the decoded object, so the
 //! writer sees that at once. The store refuses `Some(None)` and `Some(Value::Null)` if they would be read back as `None`.

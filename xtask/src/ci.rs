@@ -3,6 +3,18 @@
 //! Each step has one name: in the output, in the table of times, and as the argument that runs it alone. Many tests wait for timeouts, so
 //! a full run lets rustdoc, clippy and the check of the loom models use the idle cores. They write little, so they do not stall the disk of
 //! the tests.
+//!
+//! The step `test` of `ci` runs the README's test command. The step `ignored` runs the tests that are marked `#[ignore]`, except for those
+//! that name a `verify` command. If the tests report nothing for ten minutes, the step fails, and names the hung tests.
+//!
+//! `bench` runs each case of the criterion benchmarks once. `twin` runs the engine's tests without `unsafe` code. `loom` checks that the
+//! loom models compile. `packages` uses the crates from outside the workspace, and fails if the generic code in a user's crate has grown by
+//! a tenth. Three steps need builds of their own, so they run only by name, in `release` and nightly:
+//!
+//! - `comparisons` lints the workspace `store-core/bench`. So does `clippy` if that has changed since the last release.
+//! - `build` makes the release build.
+//! - `smoke` follows the README's install lines outside the checkout. With `SMOKE_CARGO_INSTALL=1`, `smoke` uses `cargo install` in place
+//!   of that build.
 
 use std::time::{Duration, Instant};
 
@@ -13,8 +25,8 @@ use crate::compat::LastRelease;
 use crate::test::STORE_CORE;
 use crate::workspace::Metadata;
 use crate::{
-    background, bench, build, codegen, compat, dead_links, deny, examples, packages, smoke, test,
-    tidy, verify,
+    background, bench, book, build, codegen, compat, dead_links, deny, examples, packages, smoke,
+    test, tidy, verify,
 };
 
 /// One check.
@@ -81,6 +93,10 @@ const STEPS: &[Step] = &[
     Step {
         name: "tidy",
         run: tidy::run,
+    },
+    Step {
+        name: "book",
+        run: book::run,
     },
     Step {
         name: "deny",

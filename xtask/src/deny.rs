@@ -3,11 +3,10 @@
 //! `cargo-deny` applies the rules of `deny.toml`. The step does not check advisories: a new one would break the build without a change
 //! of ours.
 
-use std::env;
-
 use anyhow::{Result, ensure};
 
 use crate::command_line::CommandLine;
+use crate::test;
 use crate::workspace::Metadata;
 
 /// Checks the packages that any feature needs on any platform. Without `cargo-deny`, checks only the versions, and says so.
@@ -16,12 +15,8 @@ use crate::workspace::Metadata;
 /// If a package breaks a rule, or if `cargo-deny` is missing and `TESTS_REQUIRE` demands it.
 pub(crate) fn run() -> Result<()> {
     require_versions(&Metadata::read()?)?;
-    let required = env::var("TESTS_REQUIRE").unwrap_or_default();
-    let is_required = required
-        .split(',')
-        .any(|name| matches!(name, "cargo-deny" | "all"));
     if let Err(missing) = require_program() {
-        ensure!(!is_required, missing);
+        ensure!(!test::is_required("cargo-deny"), missing);
         println!("skipped: {missing}");
         return Ok(());
     }

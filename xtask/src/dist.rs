@@ -2,6 +2,14 @@
 //!
 //! The same programs and the same commit give the same archives, byte for byte. The files that are not generated are in
 //! `controlapi/stated/package`.
+//!
+//! `dist` needs `strip`, `tar` and `gzip`, and `dpkg-dev` for the Debian package; without `dpkg-dev`, it warns and writes only the tarball.
+//! The programs write their own manual pages and completions, and `dpkg-shlibdeps` finds the libraries that they need.
+//!
+//! `DEBFULLNAME` and `DEBEMAIL` name the maintainer of the Debian package.
+//!
+//! The packed programs are stripped; those in `target/dist` keep their symbols. All files have the time of the last commit, or
+//! `SOURCE_DATE_EPOCH`, so the same programs give the same archives.
 
 mod contents;
 mod debian;

@@ -5,6 +5,7 @@
 
 mod background;
 mod bench;
+mod book;
 mod build;
 mod ci;
 mod codegen;

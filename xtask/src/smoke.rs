@@ -82,7 +82,7 @@ pub(crate) fn run() -> Result<()> {
 fn install(readme: &str, dir: &Path) -> Result<()> {
     CommandLine::parse(markdown::command(readme, "cargo build")?)?.run()?;
     if env::var_os("SMOKE_CARGO_INSTALL").is_some() {
-        let manual = fs::read_to_string(workspace::root().join("docs/operating.md"))?;
+        let manual = fs::read_to_string(workspace::root().join("docs/server/operating.md"))?;
         for line in markdown::commands(&manual, "cargo install")? {
             CommandLine::parse(line)?
                 .args([format!("--root={}", dir.display())])

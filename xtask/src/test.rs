@@ -27,6 +27,12 @@ const ONLY_IN_VERIFY: [&str; 8] = [
     "rolling_upgrade::",
 ];
 
+/// Whether `TESTS_REQUIRE` makes it a failure that this program is missing.
+pub(crate) fn is_required(program: &str) -> bool {
+    let required = std::env::var("TESTS_REQUIRE").unwrap_or_default();
+    required.split(',').any(|it| it == program || it == "all")
+}
+
 /// Runs the test command of the README: unit, integration and doc tests.
 ///
 /// # Errors

@@ -29,6 +29,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     modules::direction,
     docs::crate_lists,
     docs::links,
+    docs::named_pages,
     docs::plain_markdown,
     guides::programs,
     unrun::unit_tests,

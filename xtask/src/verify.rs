@@ -1,5 +1,24 @@
 //! `cargo xtask verify [WHAT]` runs checks that are too slow, or need too much, for every change. The default is the gate: all
 //! simulations and fault checks that need no root.
+//!
+//! The subcommands of `verify` are not part of `ci`, because they are slow or need more than a stable toolchain. If a tool is missing, they
+//! fail and say what to install.
+//!
+//! `verify mutations [PART]...` inserts known bugs into a copy of the workspace, and checks that the simulations of `stores`, `cluster` and
+//! `updates`, or single `tests`, detect each. The part `postgres` weakens the fence of that log, and `flushes` skips one `fsync` at a time.
+//! `--resume` continues an interrupted run.
+//!
+//! | command | needs | detects | does not detect |
+//! |---|---|---|---|
+//! | `sanitizers address` | | use after free, access out of bounds, leaks | errors inside the standard library |
+//! | `sanitizers thread` | | data races | atomics with too weak an ordering (`src/verify/thread.supp` says why); contended standard locks cause false reports |
+//! | `sanitizers valgrind` | valgrind | the same as `address`, uninitialized memory, and errors inside the standard library | data races, errors on the stack |
+//! | `loom` | | interleavings in which a model in `watch-queue/tests/loom.rs` or `store-core/tests/loom.rs` fails | anything outside the models |
+//! | `fuzz` | a C++ compiler | operations after which a store differs from a plain map | bugs that need several threads |
+//!
+//! `PROPTEST_CASES` sets the number of cases per property test. `LOOM_MAX_PREEMPTIONS` (default 3) limits how often loom interrupts a
+//! thread. If the fuzzer finds a failing input, save it in `store-core/fuzz/corpus`: `store-core/tests/store/corpus.rs` then runs it with
+//! the other tests.
 
 mod checks;
 mod copy;
@@ -121,6 +140,8 @@ pub(crate) enum What {
     },
     /// Test overlay networks: the allocation of addresses, real Docker Engines, and traffic in an emulated machine.
     Networks(networks::Options),
+    /// Type the library's tutorial into a new package, and run it. Needs `curl` and the programs of `PostgreSQL`.
+    Tutorial,
     /// Test the page and the streams of `store-inspect` in headless Chromium. Needs `npm`, `chromium` and `nginx`.
     Page,
     /// Test Docker's API with docker, docker-py and Traefik.
@@ -193,6 +214,9 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
         }
         What::Upgrade => upgrade::run(),
         What::Networks(options) => networks::run(options),
+        What::Tutorial => {
+            CommandLine::parse("cargo test --workspace --test tutorial -- --ignored")?.run()
+        }
         What::Page => page::run(),
         What::Docker => docker::run(),
         What::Takeover => CommandLine::parse("cargo test --workspace --test cli takeover::")?
@@ -264,6 +288,10 @@ pub(crate) fn for_release() -> Result<Vec<&'static str>> {
     let (mut rows, mut not_run) = (Vec::new(), Vec::new());
     for (name, found) in [
         ("upgrade", Ok(())),
+        (
+            "tutorial",
+            docker::find(&[("psql --version", "apt-get install postgresql")]),
+        ),
         ("page", page::find_tools()),
         ("docker", docker::find_clients()),
         ("networks engines", docker::find_engine()),

@@ -1,6 +1,3 @@
-//! [`Issuer`]: Issuer
-//! [`evaluated`]: evaluated
-//!
 #![doc = include_str!("../README.md")]
 
 mod certificate;

@@ -1,6 +1,16 @@
 //! An orchestrator in one process: it runs the tasks of a service as local processes, and carries on after a crash.
 //!
-//! `cargo run -p controlapi --example embedded -- DIR SERVICE.json`. The guide is `guides/embedded.md`.
+//! `cargo run -p controlapi --example embedded -- DIR SERVICE.json`. The guide is `docs/library/orchestrator.md`.
+//!
+//! The second argument is a service, with at most 255 replicas and optional `args`:
+//!
+//! ```json
+//! {"name": "web", "program": "sleep", "args": ["600"], "replicas": 2}
+//! ```
+//!
+//! At each start, the program creates or updates the file's service. The services of earlier runs start again, too; set `replicas` to 0 to
+//! stop one. A malformed file gets an error with its line, and changes nothing. A `program` that does not exist is noticed only by its
+//! tasks, which are then rejected.
 
 #[cfg(unix)]
 mod executor;

@@ -1,23 +1,18 @@
-//! [`Complete`]: Complete
-//! [`Freshness`]: Freshness
-//! [`SocketAddress`]: SocketAddress
-//! [`ca_client`]: ca_client
-//! [`control_client`]: control_client
-//! [`control_server`]: control_server
-//! [`defaults`]: defaults
-//! [`dispatcher_client`]: dispatcher_client
-//! [`health_client`]: health_client
-//! [`log_broker_client`]: log_broker_client
-//! [`logs_client`]: logs_client
-//! [`machine`]: machine
-//! [`node_ca_client`]: node_ca_client
-//! [`rotation`]: rotation
-//! [`store_objects::wire`]: store_objects::wire
-//! [`text`]: text
-//! [`warnings`]: warnings
-//! [`watch_client`]: watch_client
-//!
 #![doc = include_str!("../README.md")]
+//!
+//! | to | see |
+//! |---|---|
+//! | call a service | [`control_client`], [`watch_client`], [`logs_client`], [`ca_client`], [`health_client`] |
+//! | choose how new the answer to a read must be | [`Freshness`] |
+//! | change a manager and its engine in one transaction | [`machine`] |
+//! | warn of a service that cannot work, or name the nodes that delay a root rotation | [`warnings`], [`rotation`] |
+//! | read a file as editors save it | [`text`] |
+//! | act as a node | [`node_ca_client`], [`dispatcher_client`], [`log_broker_client`] |
+//! | implement a service | the server modules, such as [`control_server`] |
+//! | find the server's socket and state directory | [`defaults`], [`SocketAddress`] |
+//! | compare an object with one that the server has returned | [`Complete`] |
+//!
+//! It is not a server (see `stated`), and contains neither the store nor its log.
 
 #[rustfmt::skip]
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated; documented in the .proto files")]

@@ -157,7 +157,7 @@ fn the_rules_return_the_errors_of_swarmkit() {
                 passed += 1;
             }
             Err(refusal) if case.code == "OK" => {
-                // The only intended difference; see `docs/differences.md`.
+                // The only intended difference; see the reference of `controlapi`.
                 let text = "a service has at most 100000 tasks";
                 assert_eq!(refusal.text(), text, "{}", case.request);
                 refused += 1;

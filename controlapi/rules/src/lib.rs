@@ -1,23 +1,12 @@
-//! [Differences]: crate#in-the-repository
-//! [`cluster_spec`]: cluster_spec
-//! [`config_spec`]: config_spec
-//! [`network_spec`]: network_spec
-//! [`not_found`]: not_found
-//! [`ports_free`]: ports_free
-//! [`request`]: request
-//! [`runtime_name`]: runtime_name
-//! [`secret_spec`]: secret_spec
-//! [`service_spec`]: service_spec
-//! [`volume_change`]: volume_change
-//! [`volume_spec`]: volume_spec
-//!
 #![doc = include_str!("../README.md")]
 //!
-//! # In the repository
-//!
-//! The reference of this crate lacks these files, which the repository has:
-//!
-//! - `docs/differences.md`
+//! | rules for | here |
+//! |---|---|
+//! | any request | [`request`] |
+//! | services | [`service_spec`], [`ports_free`], [`not_found`] |
+//! | networks, volumes, clusters | [`network_spec`], [`volume_spec`], [`volume_change`], [`cluster_spec`] |
+//! | secrets, configs | [`secret_spec`], [`config_spec`] |
+//! | tasks | [`runtime_name`] |
 
 mod address;
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Seals the parts of one file: records of the log, or chunks of other files.
 //!
 //! Each file has its own key, derived from a random salt. A sealed part is ciphertext, tag and nonce. Nonces never depend on anything
-//! stored, so a truncation, a crash or a copy cannot repeat one: see `docs/formats.md`.
+//! stored, so a truncation, a crash or a copy cannot repeat one: see `proposer/journal/src/disk/mod.rs`.
 
 use std::io;
 

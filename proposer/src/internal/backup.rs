@@ -1,7 +1,12 @@
 //! Backups: a checkpoint, either plain or sealed with a user's key. Both forms are streams, so they need no file.
 //!
 //! A sealed backup is a preamble with its checksum, and then parts, of which only the last is empty. Each part has a header with its
-//! length and checksums. So a reader can tell a wrong key, damage and a missing end apart: see `docs/formats.md`.
+//! length and checksums. So a reader can tell a wrong key, damage and a missing end apart.
+//!
+//! An encrypted backup has the preamble of a journal's encrypted files and its CRC-32, and the user's key takes the place of the data key.
+//! Sealed parts of up to 256 KiB of the checkpoint follow, and then an empty part. Each part is prefixed with its length, its CRC-32, and a
+//! CRC-32 of these two (4 bytes each). The associated data is the number of the part (8 bytes). Nonces begin at random and count up. If the
+//! checksums of the first part are right but its tag is wrong, the key is wrong.
 
 use std::fs::File;
 use std::io::{self, Cursor, Read, Write};

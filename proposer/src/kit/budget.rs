@@ -1,7 +1,7 @@
 //! How much disk space a log may use for a state of a given size. All durable logs follow the same rules.
 //!
 //! A save that these rules ask for writes at most twice as much as the log has grown or the state has shrunk since the last one. Only
-//! a lower limit in the options, a lack of free space, or a lull makes saves more frequent. `docs/journal.md` adds the limits up.
+//! a lower limit in the options, a lack of free space, or a lull makes saves more frequent. `proposer-journal` adds the limits up.
 
 use std::time::{Duration, Instant};
 

@@ -49,8 +49,8 @@ fn checks<P: Proposer>() -> [Check<P>; 17] {
     ]
 }
 
-/// Returns the duties that [`conformance`] checks, in order, and then that of [`durability`]. The guide "Writing a proposer" of
-/// `store-core` explains each.
+/// Returns the duties that [`conformance`] checks, in order, and then that of [`durability`]. The guide "Writing a proposer"
+/// explains each.
 #[must_use]
 pub fn duties() -> Vec<&'static str> {
     let checked = checks::<Loopback>().map(|(duty, _)| duty);

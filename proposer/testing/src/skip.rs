@@ -30,6 +30,7 @@ macro_rules! needs {
 
 needs! {
     AGE, "age", "the program `age` (apt-get install age)";
+    MDBOOK, "mdbook", "the program `mdbook` (cargo install --locked mdbook)";
     CARGO_DENY, "cargo-deny", "the program `cargo-deny` (cargo install --locked cargo-deny)";
     DOCKER, "docker", "the program `docker` (apt-get install docker.io)";
     DOCKER_23, "docker-23", "`docker` 23 or newer (conda install -c conda-forge docker-cli)";

@@ -18,7 +18,7 @@ use syn::DeriveInput;
 use declaration::Declaration;
 use store_path::StorePath;
 
-#[doc = include_str!("../README.md")]
+#[doc = include_str!("object.md")]
 #[proc_macro_derive(Object, attributes(key, index, unique, expires, references, object))]
 pub fn derive_object(input: TokenStream) -> TokenStream {
     derive(input, object, StorePath::StoreCore)
@@ -30,7 +30,7 @@ pub fn derive_key(input: TokenStream) -> TokenStream {
     derive(input, key::expand, StorePath::StoreCore)
 }
 
-#[doc = include_str!("../README.md")]
+#[doc = include_str!("object.md")]
 #[proc_macro_derive(
     StatehouseObject,
     attributes(key, index, unique, expires, references, object)

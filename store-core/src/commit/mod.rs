@@ -2,6 +2,12 @@
 //!
 //! A write passes through `write`, `draft`, `transaction` and `pipeline` on its way to the log. It comes back through `store_state`,
 //! `pipeline` and `effects`. Only `write` and the other methods of `WriteTx` name a schema or a table's type.
+//!
+//! The pipeline itself only decides, and returns its effects as values (`commit/effects.rs`). So its rules can be tested without locks or
+//! threads. Wakers and destructors run after all locks are released.
+//!
+//! Under load, the small requests of one connection share a log entry (`Raft::burst`). The store then keeps and publishes only the state
+//! after the last of them (`Accepted::joins_previous`). Watchers still get each transaction.
 
 pub(crate) mod applied_run;
 pub(crate) mod base_of;

@@ -64,7 +64,7 @@ pub struct StoreOptions {
     /// Runs on the writers' threads, so it must be fast, and must not panic. Other transactions do not wait for it.
     pub observer: Option<Arc<dyn Fn(Operation, Duration) + Send + Sync>>,
     /// Stored fields that this build may ignore, such as `job.spec.email`. It keeps their values. Set it after you have
-    /// [reverted](crate::guides::changing_a_table#going-back) the change that added them.
+    /// reverted the change that added them.
     ///
     /// Default: the list in the environment variable `STATEHOUSE_KEEP_FIELDS`, separated by commas.
     pub kept_fields: Vec<String>,

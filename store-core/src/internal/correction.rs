@@ -1,6 +1,6 @@
 //! An operator's change of one object. `store-cli` sends it from any member, and `store-service` receives it on the leader.
 //!
-//! A message is [`MARK`], a `MessagePack` value, and for a request the encoding of the new object. The two members may run different
+//! A message is `MARK`, a `MessagePack` value, and for a request the encoding of the new object. The two members may run different
 //! builds. So a request has hashes of both objects, and the leader refuses it unless it sees the same content.
 
 use std::collections::BTreeMap;

@@ -65,7 +65,7 @@ struct Unwritable {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "the data does not fit its type (give a new field `#[serde(default)]`; run the subcommands `rewrite` and `compact` before you delete \
-     code for old records; see store-core's guide \"Unreadable objects\"): {at}an object of table `{table}` cannot be read: {cause}"
+     code for old records; see the guide \"Unreadable objects\"): {at}an object of table `{table}` cannot be read: {cause}"
 )]
 pub(crate) struct Unreadable {
     table: &'static str,

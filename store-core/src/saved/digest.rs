@@ -25,7 +25,7 @@ use crate::watch::subscription::EventBatch;
 ///   the flattened one, changes the digest, unless `skip_serializing_if` leaves it out.
 /// - The order of a `HashSet` counts, and differs between replicas and after a restart. `#[derive(Object)]` refuses one in the object's own
 ///   fields, but cannot see into nested structs. Use a `BTreeSet` there. Within a stowed value, the order
-///   [usually does not count](crate::guides::large_objects#stowing-a-field).
+///   [usually does not count](crate#stowed-fields).
 ///
 /// The text is `v2:` and 32 hexadecimal digits. A text without that prefix was computed by the method of store-core 0.2.4, and can only
 /// be compared with others of its kind; see [`Schema::DIGEST_ORDER`].

@@ -5,6 +5,17 @@
 //! the other. With the orchestration schema, they form one `StoreSnapshot` message.
 //!
 //! Release 0.2 also wrote a second section of the same form, which repeats the marked records of the first one in a later format.
+//!
+//! Format 1 has only magic and format in place of the stamp. Release 0.1.0 also numbered the tables instead of naming them;
+//! `Schema::NUMBERED_TABLES` reads such data.
+//!
+//! Each record has exactly the bytes that the log committed, whichever release saves it. A marked record is one whose format number is
+//! padded with a zero digit.
+//!
+//! A Raft state wraps a checkpoint: the stamp, the index of the last entry (8 bytes), a length (4 bytes) with that entry's ID and the
+//! members, the checkpoint, and a CRC-32. In a cluster that was bootstrapped from a backup, the first Raft state takes the place of entry 0.
+//!
+//! A plain backup is a checkpoint. Nothing may follow after its end.
 
 pub(crate) mod check;
 pub(crate) mod digest;

@@ -20,6 +20,20 @@
 //! ends with its place: the number of changes that follow it in the bytes, but precede it in the transaction.
 //!
 //! Invariant: until an extension's tables have an object, transactions and checkpoints have exactly the bytes of the base.
+//!
+//! # Extensions
+//!
+//! A schema that extends another one leaves the tables of its base to the encoding of that base. In a checkpoint, the records of the added
+//! tables follow those of the base, and name their table. In a log entry, the changes of the added tables come first:
+//!
+//! | bytes | |
+//! |---|---|
+//! | 1 | the operation: 5 creates, 6 updates, 7 deletes |
+//! | ... | the record of the object, with the name of its table |
+//! | 4 | the sequence number: how many of the changes that follow in the entry precede this change in the transaction |
+//!
+//! The rest of the entry is what the base writes for its own changes. So data without objects of the added tables has exactly the bytes of
+//! the base.
 
 use proposer::DecodeError;
 

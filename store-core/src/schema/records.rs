@@ -1,6 +1,32 @@
 //! The buffer in which a transaction owns the encodings of its objects.
 //!
 //! Invariant: the record at each position belongs to the change at that position.
+//!
+//! A transaction owns its bytes. A write encodes its object into the transaction's buffer (`schema/records.rs`), where the size limit, the
+//! quota and the log read it. The buffer and the events together are the payload (`schema/logged.rs`). On a follower, the buffer has the
+//! records that the changes came with. A schema can choose only the frame around a record (`schema/framing.rs`).
+//!
+//! ```text
+//! the write (schema/read_back.rs)                                    a follower (schema/logged.rs)
+//!
+//! given object                                                       the log's bytes --> the buffer
+//!   | 1. encode, and check the depth                                   | decode
+//! bytes                                                              object --> its table
+//!   | decode                                                           | 1. encode
+//! copy --> its table                                                 bytes --> compared with the record
+//!   | 2. encode                                                            \-> their length: the size of the state
+//! the buffer --> in frames: the entry in the log
+//!            \-> its length: the limits, and the size of the state
+//! ```
+//!
+//! An exact table stores the given object after step 1. If the size of the state is counted, each replica also measures the object that a
+//! change replaces. Storing that size would make each page of slots a quarter larger, in every store. `tests/store/costs.rs` counts the
+//! passes. These cases differ:
+//!
+//! - An object with a value that has another form in JSON, such as an address or a UUID, is compared with its copy. That takes three
+//!   passes.
+//! - The buffer has only the length of a record if the log needs no bytes, as `Loopback`, or if the table is exact and written by hand, as
+//!   SwarmKit's are. A log that asks for such a record gets the object encoded then, outside the writer lock.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -125,7 +125,7 @@ impl fmt::Display for Refusal {
                  use it for a renamed field."
             )?;
         }
-        f.write_str("\nSee store-core's guide \"Changing a table\"")
+        f.write_str("\nSee the guide \"Changing a table\"")
     }
 }
 

@@ -36,7 +36,7 @@ impl<S: Schema> Store<S> {
     ///
     /// # Errors
     /// If the proposer cannot start; if two tables, or two indexes of a table, have the same name; if a
-    /// [changed table](crate::guides::changing_a_table) would lose or misread a stored value; or if two objects have the same key in a new
+    /// changed table would lose or misread a stored value; or if two objects have the same key in a new
     /// unique index. The last two concern only the newest state, so a member of a cluster first catches up, and then [fails](Store::failure).
     pub fn with_options(
         proposer: impl Proposer,

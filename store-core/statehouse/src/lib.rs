@@ -1,61 +1,35 @@
-//! [derive]: derive@store::Object
-//! [stream]: crate::inspect#streams
-//! [Watching]: store::guides::watching
-//! [Changing a table]: store::guides::changing_a_table
-//! [Operating a service]: crate::operating
-//! [Agents]: crate::agents
-//! [Running in Kubernetes]: crate::kubernetes
-//! [Running on PostgreSQL]: crate::on_postgres
-//! [members]: crate::operating#three-members
-//! [`StoreSettings`]: cli::StoreSettings
-//! [Three members]: raft::three_members
-//! [A job queue]: raft::job_queue
-//! [The example `jobs`]: crate#in-the-repository
-//! [Large objects]: store::guides::large_objects
-//! [Memory]: store::guides::memory
-//! [`mirror.js`]: crate#in-the-repository
+//! [book]: crate
+//!
+#![doc = include_str!("../README.md")]
+//!
+//! # Modules and features
+//!
+//! This crate only re-exports other crates, each of which you can also take alone. Their docs use the original crate names: read
+//! `store_core::Table` as `statehouse::store::Table`. `cargo doc -p statehouse --open` in your project shows the reference.
+//!
+//! | module | crate | feature | contents |
+//! |---|---|---|---|
+//! | [`prelude`] | | | the names that most programs need |
+//! | [`store`] | [`store-core`] | | tables, transactions, queries, watches, backups |
+//! | `proposer` | [`proposer`] and `proposer-journal` | | the logs `Loopback` and [`Journal`], and the trait for a log of your own |
+//! | [`service`] | [`store-service`] | `service` | commands, reconcilers, leader-only tasks, expiry |
+//! | [`inspect`] | [`store-inspect`] | `inspect` | commands and queries over HTTP, the live page, probes, Prometheus metrics; includes [`service`] |
+//! | [`client`] | [`store-client`] | `client` | commands, mirrors and pages from another process |
+//! | [`postgres`] | [`proposer-postgres`] | `postgres` | the log in PostgreSQL, for instances without disks or a quorum |
+//! | [`raft`] | [`proposer-raft`] | `raft` | the replicated log |
+//! | [`cli`] | [`store-cli`] | `cli` | the settings that start a store, and subcommands such as `init`, `check` and `status` |
+//!
+//! The features `chrono`, `time`, `jiff`, `ipnet` and `uuid` allow the types of those crates as keys. `encryption` adds encryption at rest
+//! to the journal; `postgres` and `raft` include it. The derives refer to this crate as `statehouse`, so do not rename the dependency.
+//!
 //! [`store-core`]: store_core
-//! [`proposer`]: crate::proposer
 //! [`store-service`]: crate::service
 //! [`store-inspect`]: crate::inspect
 //! [`proposer-postgres`]: crate::postgres
 //! [`proposer-raft`]: crate::raft
 //! [`store-cli`]: crate::cli
-//! [An operator]: crate#in-the-repository
-//! [`Feed::map`]: inspect::Feed::map
-//! [`HttpError::new`]: inspect::HttpError::new
-//! [`Journal`]: Journal
-//! [`Reconciler::watches`]: Reconciler::watches
-//! [`Reconciler`]: Reconciler
-//! [`Store::follow`]: Store::follow
-//! [`TestCluster`]: raft::testing::TestCluster
-//! [`cli`]: cli
-//! [`client`]: client
 //! [`store-client`]: crate::client
-//! [`inspect`]: inspect
-//! [`postgres`]: postgres
-//! [`prelude`]: prelude
-//! [`raft`]: raft
-//! [`service`]: service
-//! [`store`]: store
-//!
-#![doc = include_str!("../README.md")]
-//!
-//! # In the repository
-//!
-//! The reference of this crate lacks these files, which the repository has:
-//!
-//! - `docs/ARCHITECTURE.md`
-//! - `docs/benchmarks.md`
-//! - `docs/health.md`
-//! - `docs/limits.md`
-//! - `docs/metrics.md`
-//! - `store-core/inspect/page/mirror.js`
-//! - `store-core/service/guides/operator.md`
-//! - `store-core/statehouse/examples/fleet/main.rs`
-//! - `store-core/statehouse/examples/fleet_agent.rs`
-//! - `store-core/statehouse/examples/jobs/main.rs`
-// The tutorial links to the modules of all features.
+// The table links to the modules of all features.
 #![cfg_attr(
     not(all(
         feature = "cli",
@@ -68,63 +42,6 @@
 )]
 
 pub mod prelude;
-
-/// [tutorial]: crate
-/// [Running in Kubernetes]: crate::kubernetes
-/// [Running on PostgreSQL]: crate::on_postgres
-/// [repair]: crate::postgres#the-repair-after-a-failover
-/// [Benchmarks]: crate#in-the-repository
-/// [settings and subcommands]: crate::cli
-/// [epoch]: crate#in-the-repository
-/// [limits]: crate#in-the-repository
-/// [rule]: crate::store::guides::memory#choosing-a-quota
-/// [metric]: crate#in-the-repository
-/// [problems]: crate#in-the-repository
-/// [counters]: crate::store::guides::from_sql#numbers-that-must-never-repeat
-/// [Unreadable objects]: crate::store::guides::unreadable_objects
-/// [Changing a table]: crate::store::guides::changing_a_table
-///
-#[doc = include_str!("../guides/operating.md")]
-pub mod operating {}
-
-/// [Operating a service]: crate::operating
-/// [backups]: crate::operating#backups
-/// [replacing]: crate::operating#replacing-a-member
-/// [rotating]: crate::operating#rotating-certificates
-/// [rule for forcing]: crate::operating#forcing-a-new-cluster
-/// [Running on PostgreSQL]: crate::on_postgres
-/// [Choosing a quota]: crate::store::guides::memory#choosing-a-quota
-/// [restoring]: crate::operating#restoring
-/// [settings and subcommands]: crate::cli
-/// [Changing a table]: crate::store::guides::changing_a_table
-///
-#[doc = include_str!("../guides/kubernetes.md")]
-pub mod kubernetes {}
-
-/// [Running in Kubernetes]: crate::kubernetes
-/// [ports]: crate::kubernetes#ports
-/// [hourly job]: crate::kubernetes#backups
-/// [restore]: crate::operating#restoring
-/// [alerts]: crate::kubernetes#alerts
-/// [reference]: crate::postgres
-/// [repair]: crate::postgres#the-repair-after-a-failover
-/// [URL]: crate::postgres#the-url
-/// [changes a table]: crate::postgres#releases
-///
-#[doc = include_str!("../guides/postgres.md")]
-pub mod on_postgres {}
-
-/// [tutorial]: crate
-/// [`fleet`]: crate#in-the-repository
-/// [`fleet_agent`]: crate#in-the-repository
-/// [client]: crate::client
-/// [Changing a table]: crate::store::guides::changing_a_table
-/// [Commands]: crate::inspect#commands
-/// [Errors]: crate::inspect#errors
-/// [Streams]: crate::inspect#streams
-///
-#[doc = include_str!("../guides/agents.md")]
-pub mod agents {}
 
 /// Tables, transactions, queries, snapshots, watches and backups: the crate `store-core`.
 pub mod store {

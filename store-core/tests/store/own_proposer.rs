@@ -277,7 +277,7 @@ fn a_removal_ends_writes() {
 
 #[test]
 fn the_guide_lists_the_duties_that_the_suite_checks() {
-    let guide = include_str!("../../guides/writing_a_proposer.md");
+    let guide = include_str!("../../../docs/library/own-log.md");
     let listed = guide.lines().filter_map(|line| {
         let (number, rest) = line.split_once(". **")?;
         number.parse::<u8>().ok()?;

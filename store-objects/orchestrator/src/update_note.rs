@@ -1,4 +1,5 @@
-//! The note in which a global update records a node's part in it, on one task of that node. `docs/formats.md` describes the label.
+//! The note in which a global update records a node's part in it, on one task of that node.
+//! `store-objects/src/internal/reserved.rs` describes the label.
 
 use std::time::{Duration, SystemTime};
 

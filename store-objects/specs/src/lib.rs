@@ -1,14 +1,13 @@
-//! [`SpecCheck`]: SpecCheck
-//! [`fill_in_networks`]: fill_in_networks
-//! [`is_current`]: is_current
-//! [`is_same_endpoint`]: is_same_endpoint
-//! [`is_same_task`]: is_same_task
-//! [`may_roll_back`]: may_roll_back
-//! [`network_obstacle`]: network_obstacle
-//! [`rollback_obstacle`]: rollback_obstacle
-//! [`update_spec_at`]: update_spec_at
-//!
 #![doc = include_str!("../README.md")]
+//!
+//! | to | see |
+//! |---|---|
+//! | find out whether a task still matches its service | [`is_current`], [`SpecCheck`] |
+//! | give a service a new spec | [`update_spec_at`] |
+//! | find out whether two specs mean the same | [`is_same_task`], [`is_same_endpoint`] |
+//! | find out whether a service can roll back | [`rollback_obstacle`], [`may_roll_back`] |
+//! | find out whether a network can ever be allocated | [`network_obstacle`] |
+//! | read the networks of a node | [`fill_in_networks`] |
 
 mod equivalence;
 

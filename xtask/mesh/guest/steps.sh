@@ -5,7 +5,7 @@
 VERSION=1 SOLO_PORT=8081
 
 # deploy NONE|CMD SECONDS: deploys stack.yml without or with a health check. New tasks of `web` start to listen after that many seconds.
-# With a health check, `web` has no template, because an engine would then lose its route in a failover (see docs/networks.md).
+# With a health check, `web` has no template, because an engine would then lose its route in a failover (see docs/server/networks.md).
 deploy() {
     local hostname='{{.Node.Hostname}}.{{.Task.Slot}}'
     [[ $1 == NONE ]] || hostname=

@@ -43,15 +43,21 @@ pub(super) fn check(release: &LastRelease, released: &Path, upgrading: &Upgradin
     Ok(())
 }
 
-/// Returns the pages of the manual among the files that a command lists.
+/// Returns the pages of the manual among the files that a command lists. The front page of each library's reference is one of them.
 fn manual(dir: &Path, listing: &str) -> Result<Vec<String>> {
     let files = CommandLine::parse(listing)?.output()?;
-    let is_page = |file: &&str| Path::new(file).extension().is_some_and(|it| it == "md");
-    let pages = files.lines().filter(is_page);
-    let pages = pages.filter(|page| !NO_MANUAL.contains(page));
-    pages
-        .map(|page| Ok(fs::read_to_string(dir.join(page))?))
-        .collect()
+    let mut pages = Vec::new();
+    for file in files.lines().filter(|file| !NO_MANUAL.contains(file)) {
+        let read = || fs::read_to_string(dir.join(file));
+        if Path::new(file).extension().is_some_and(|it| it == "md") {
+            pages.push(read()?);
+        } else if file.ends_with("src/lib.rs") {
+            let source = read()?;
+            let lines = source.lines().filter_map(|it| it.strip_prefix("//! "));
+            pages.push(lines.flat_map(|line| [line, "\n"]).collect());
+        }
+    }
+    Ok(pages)
 }
 
 /// Returns the flags, the words with an underscore, and the keys of JSON objects. The compiler checks the blocks in Rust.

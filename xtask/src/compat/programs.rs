@@ -16,8 +16,8 @@ use crate::command_line::CommandLine;
 use crate::markdown;
 use crate::workspace::{Kind, Metadata, Package, root};
 
-/// The unpublished crate that tests the guides of `store-core`, and the README of its derives.
-const GUIDES: &str = "store-misuse";
+/// The unpublished crates that test the guides, and the README of the derives. In release 0.2.14, that is `store-misuse`.
+const GUIDES: [&str; 2] = ["store-book", "store-misuse"];
 
 /// The crates whose names have changed since the last release. A user can keep the former name with `package` in the manifest.
 const RENAMED: [(&str, &str); 12] = [
@@ -45,14 +45,15 @@ pub(super) fn check(
     let cargo = CommandLine::parse(
         "cargo check --workspace --all-targets --all-features --keep-going --message-format json",
     )?;
-    let is_used = |package: &&Package| package.publish.is_none() || package.name == GUIDES;
+    let is_used =
+        |package: &&Package| package.publish.is_none() || GUIDES.contains(&&*package.name);
     for package in packages(released)?.iter().filter(is_used) {
         let dir = workspace.join(format!("released-{}", package.name));
         write_package(
             &dir,
             &(dependencies(package, today, renamed)? + &programs(package, today)?),
         )?;
-        // `GUIDES` has the pages of the macros.
+        // `GUIDES` have the pages of the macros.
         if package.targets_of("proc-macro").next().is_none() {
             write_pages(package, &dir.join("examples"))?;
         }

@@ -1,6 +1,6 @@
 //! Rules for documentation: crate lists, links, and plain Markdown.
 //!
-//! External links and links to headings are not checked.
+//! External links are not checked.
 
 use std::collections::BTreeSet;
 
@@ -11,8 +11,8 @@ use super::{Finding, Tree};
 /// Files with a list of all crates between [`LIST_START`] and [`LIST_END`].
 const LISTS: &[&str] = &["docs/ARCHITECTURE.md"];
 
-/// The page that links to all others.
-const INDEX: &str = "docs/README.md";
+/// The book's table of contents.
+const INDEX: &str = "docs/SUMMARY.md";
 
 const LIST_START: &str = "<!-- crates -->";
 const LIST_END: &str = "<!-- /crates -->";
@@ -64,34 +64,76 @@ fn listed_crates(text: &str) -> Option<BTreeSet<&str>> {
     Some(rows.filter_map(|row| row.split('`').nth(1)).collect())
 }
 
-/// Rule: relative links refer to existing files or directories, and [`INDEX`] links to every page and guide.
+/// Rule: relative links lead to existing files and headings, those of the book stay within it, and [`INDEX`] lists each of its pages.
 pub(super) fn links(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
+    let mut found = |at: String, problem: String, fix: &str| {
+        findings.push(Finding {
+            rule: "link",
+            at,
+            problem,
+            fix: fix.to_owned(),
+        });
+    };
     let index = tree.text(INDEX).unwrap_or_default().lines();
     let listed = index
         .flat_map(link_targets)
         .map(|target| resolve(INDEX, target));
     let listed: BTreeSet<_> = listed.collect();
     for (file, text) in tree.files(".md") {
-        let is_page = file.starts_with("docs/") || file.contains("/guides/");
+        let is_page = file.starts_with("docs/");
         if is_page && file != INDEX && !listed.contains(file) {
-            findings.push(Finding {
-                rule: "link",
-                at: file.to_owned(),
-                problem: format!("{INDEX} does not link to this page"),
-                fix: "add it to one of the tables there".to_owned(),
-            });
+            let problem = format!("{INDEX} does not list this page");
+            found(file.to_owned(), problem, "add it there");
         }
         for (line, _, content) in markdown::lines(text).filter(|(_, code, _)| !code) {
             for target in link_targets(content) {
-                if !tree.paths.contains(&resolve(file, target)) {
-                    findings.push(Finding {
-                        rule: "link",
-                        at: format!("{file}:{line}"),
-                        problem: format!("`{target}` leads nowhere"),
-                        fix: "correct the path; it is relative to this file".to_owned(),
-                    });
+                let (at, path) = (format!("{file}:{line}"), resolve(file, target));
+                let anchor = target.split_once('#').map(|(_, anchor)| anchor);
+                let page = tree.text(&path).unwrap_or_default();
+                if !tree.paths.contains(&path) || anchor.is_some_and(|it| !has_heading(page, it)) {
+                    let problem = format!("`{target}` leads nowhere");
+                    found(at, problem, "correct it; a path is relative to this file");
+                } else if is_page && !path.starts_with("docs/") {
+                    let problem = format!("`{target}` is no part of the built book");
+                    found(at, problem, "name the path as code");
                 }
+            }
+        }
+    }
+    findings
+}
+
+/// Whether a page has a heading with this anchor, as GitHub and mdBook derive it.
+fn has_heading(page: &str, anchor: &str) -> bool {
+    let prose = markdown::lines(page).filter(|(_, code, _)| !code);
+    let mut headings = prose.filter_map(|(_, _, line)| line.strip_prefix('#'));
+    headings.any(|heading| {
+        let words = heading.trim_start_matches(['#', ' ']).replace(' ', "-");
+        let is_dropped = |it: char| !it.is_alphanumeric() && !"-_".contains(it);
+        words.to_lowercase().replace(is_dropped, "") == anchor
+    })
+}
+
+/// Rule: a page that a comment, a message or another page names by its path exists.
+pub(super) fn named_pages(tree: &Tree) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    // The tests of these rules name pages that do not exist.
+    let sources = tree
+        .sources()
+        .filter(|it| !it.0.starts_with("xtask/src/tidy"));
+    for (file, text) in sources.chain(tree.files(".md")) {
+        let is_in_path = |it: char| it.is_alphanumeric() || "/-_".contains(it);
+        for rest in text.split("docs/").skip(1) {
+            let name = rest.split(|it| !is_in_path(it)).next().unwrap_or_default();
+            let page = format!("docs/{name}.md");
+            if rest[name.len()..].starts_with(".md") && !tree.paths.contains(&page) {
+                findings.push(Finding {
+                    rule: "link",
+                    at: file.to_owned(),
+                    problem: format!("it names `{page}`, which does not exist"),
+                    fix: "correct the path".to_owned(),
+                });
             }
         }
     }
@@ -130,8 +172,7 @@ pub(super) fn plain_markdown(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Returns the paths that one line links to, inline (`[x](path)`) or by reference (`[x]: path`). Leaves out URLs, and
-/// headings of the same file.
+/// Returns the targets that one line links to, inline (`[x](path)`) or by reference (`[x]: path`). Leaves out URLs.
 fn link_targets(line: &str) -> impl Iterator<Item = &str> {
     // Every second part between backquotes is code.
     let prose = line.split('`').step_by(2);
@@ -147,8 +188,6 @@ fn link_targets(line: &str) -> impl Iterator<Item = &str> {
         .chain(reference)
         .filter_map(|target| target.split_whitespace().next())
         .filter(|target| !has_scheme(target))
-        .filter_map(|target| target.split('#').next())
-        .filter(|path| !path.is_empty())
 }
 
 fn has_scheme(target: &str) -> bool {
@@ -157,6 +196,10 @@ fn has_scheme(target: &str) -> bool {
 
 /// Resolves a link in `file` to a path relative to the root.
 fn resolve(file: &str, target: &str) -> String {
+    let target = target.split('#').next().unwrap_or_default();
+    if target.is_empty() {
+        return file.to_owned();
+    }
     let mut parts: Vec<_> = file.split('/').collect();
     parts.pop();
     for part in target.split('/') {
@@ -247,9 +290,29 @@ mod tests {
     }
 
     #[test]
+    fn a_missing_heading_and_a_link_that_leaves_the_book_are_found() {
+        let page = "# Don't `go`\n[a](#dont-go) [b](a.md#dont-go)\n[c](#gone)\n[d](../b.md)\n";
+        let tree = Tree::default()
+            .with(INDEX, "[a](a.md)\n")
+            .with("docs/a.md", page)
+            .with("b.md", "[a](docs/a.md#dont-go)\n");
+        let found = links(&tree).into_iter().map(|it| it.at);
+        assert!(found.eq(["docs/a.md:3", "docs/a.md:4"]));
+    }
+
+    #[test]
+    fn a_comment_that_names_a_missing_page_is_found() {
+        let tree = Tree::default()
+            .with("docs/x/a-b.md", "x\n")
+            .with("a.rs", "// See `docs/x/a-b.md`, and docs/x.\n")
+            .with("b.rs", "// See docs/a-b.md.\n");
+        assert!(named_pages(&tree).into_iter().map(|it| it.at).eq(["b.rs"]));
+    }
+
+    #[test]
     fn external_links_and_links_in_code_are_ignored() {
         let text = "\
-[w](https://example.org/x) [m](mailto:a@b) [h](#head)
+[w](https://example.org/x) [m](mailto:a@b)
 `[x](gone)` and
 
 ```
@@ -264,7 +327,7 @@ mod tests {
         let targets = |line| link_targets(line).collect::<Vec<_>>();
         assert_eq!(
             targets("[a](x.md#head \"title\"), [`b`](y/)"),
-            ["x.md", "y/"]
+            ["x.md#head", "y/"]
         );
         assert_eq!(targets("[ref]: z.md"), ["z.md"]);
     }

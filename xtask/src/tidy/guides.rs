@@ -1,30 +1,25 @@
-//! Rules for the guides of `store-core`, and for the programs that newcomers read first.
+//! Rules for the Rust in the book, and for the programs that newcomers read first.
 
 use super::{Finding, Tree};
+use crate::markdown;
 
-/// Guides that show parts of an example, in blocks that documentation tests ignore, and the files or directories of those examples.
+/// Pages that show parts of an example, in blocks that documentation tests ignore, and the files or directories of those examples.
 const EXCERPTS: &[(&str, &str)] = &[
-    ("proposer/raft/guides/job_queue.md", JOB_QUEUE),
+    ("docs/library/tutorial.md", JOBS),
+    ("docs/library/testing.md", JOBS),
+    ("docs/library/reconcilers.md", OPERATOR),
     (
-        "proposer/raft/guides/three_members.md",
-        "store-core/statehouse/examples/three_members/main.rs",
-    ),
-    ("controlapi/guides/embedded.md", EMBEDDED),
-    ("store-core/service/guides/operator.md", OPERATOR),
-    (
-        "store-core/statehouse/README.md",
-        "store-core/statehouse/examples/jobs",
-    ),
-    (
-        "store-core/statehouse/guides/agents.md",
+        "docs/library/agents.md",
         "store-core/statehouse/examples/fleet",
     ),
     (
-        "store-core/guides/from_sql.md",
+        "docs/library/from-sql.md",
         "store-core/system-tests/tests/postgres/archive.rs",
     ),
 ];
-const EMBEDDED: &str = "controlapi/examples/embedded/";
+/// The file that makes documentation tests of the other blocks.
+const DOCTESTS: &str = "store-core/book/src/lib.rs";
+const JOBS: &str = "store-core/statehouse/examples/jobs";
 const JOB_QUEUE: &str = "store-core/statehouse/examples/job_queue/";
 const OPERATOR: &str = "store-core/service/examples/operator/operator.rs";
 
@@ -37,7 +32,7 @@ const SHORT: &[(&str, usize)] = &[
     (OPERATOR, 170),
 ];
 
-/// Rule: the guide shows the program that is tested, and short programs stay short.
+/// Rule: all Rust in the book is compiled, and short programs stay short.
 pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut found = |at: &str, problem: String, fix: &str| {
@@ -48,14 +43,20 @@ pub(super) fn programs(tree: &Tree) -> Vec<Finding> {
             fix: fix.to_owned(),
         });
     };
-    for (guide, dir) in EXCERPTS {
-        let (text, tested) = (tree.text(guide).unwrap_or_default(), sources(tree, dir));
+    let doctests = tree.text(DOCTESTS).unwrap_or_default();
+    for (page, text) in tree.files(".md").filter(|it| it.0.starts_with("docs/")) {
+        if markdown::doctests(text).next().is_some() && !doctests.contains(page) {
+            let problem = format!("{DOCTESTS} does not test the Rust of this page");
+            found(page, problem, "include the page there");
+        }
+        let examples = EXCERPTS.iter().filter(|(listed, _)| *listed == page);
+        let tested: String = examples.map(|(_, path)| sources(tree, path)).collect();
         for block in text.split("```rust,ignore\n").skip(1) {
             let excerpt = block.split_once("```").map_or(block, |(code, _)| code);
             if !tested.contains(excerpt) {
                 let first = excerpt.lines().next().unwrap_or_default();
-                let problem = format!("the code that begins with `{first}` is not in {dir}");
-                found(guide, problem, "copy it from there");
+                let problem = format!("the code that begins with `{first}` is in no example");
+                found(page, problem, "copy it from the one that `EXCERPTS` names");
             }
         }
     }
@@ -89,19 +90,23 @@ mod tests {
     }
 
     #[test]
-    fn an_excerpt_that_differs_and_a_directory_that_is_too_long_are_found() {
-        let (guide, dir) = EXCERPTS[0];
-        let tree = |lines: usize, shown: &str| {
-            Tree::default()
-                .with(
-                    guide,
-                    &format!("```rust,ignore\na();\n```\n```rust,ignore\n{shown}```\n"),
-                )
-                .with(&format!("{dir}a.rs"), &"a();\n".repeat(lines))
-                .with(&format!("{dir}b.rs"), "b();\n")
-        };
-        assert_eq!(at(&programs(&tree(349, "b();\n"))), [""; 0]);
-        assert_eq!(at(&programs(&tree(350, "c();\n"))), [guide, dir]);
+    fn rust_that_nothing_compiles_is_found() {
+        let (page, example) = EXCERPTS[0];
+        let excerpt = "# X\n```rust,ignore\na();\n```\n";
+        let doctest = "# X\n```rust\na();\n```\n";
+        let tree = Tree::default()
+            .with(&format!("{example}/main.rs"), "a();\n")
+            .with(page, excerpt)
+            .with("docs/tested.md", doctest)
+            .with(DOCTESTS, "docs/tested.md");
+        assert_eq!(at(&programs(&tree)), [""; 0]);
+
+        let tree = tree
+            .with(page, &excerpt.replace("a()", "b()"))
+            .with("docs/unlisted.md", excerpt)
+            .with("docs/untested.md", doctest);
+        let expected = [page, "docs/unlisted.md", "docs/untested.md"];
+        assert_eq!(at(&programs(&tree)), expected);
     }
 
     #[test]

@@ -1,6 +1,33 @@
 //! The simulations and fault checks that need no root. The gate runs all of them, and subcommands of `verify` run single checks.
 //!
 //! They select their tests with `--workspace`. With `--package`, cargo would choose other features and build the dependencies again.
+//!
+//! `cargo xtask verify` builds these checks, and then runs them for 15 minutes, or for `--minutes N`. Each check first runs once, even if
+//! that exceeds the budget. The first nine then divide the rest of the time. The first seed is random, unless `--seed` sets it.
+//!
+//! | check | what it runs | share |
+//! |---|---|---|
+//! | stores | the simulations of stores on a replicated log | 2 |
+//! | updates | the simulations of rolling updates and the other control loops | 2 |
+//! | power losses | journals, members and managers on a disk that loses power | 4 |
+//! | cluster | the simulations of Raft members whose machines, disks and networks fail | 6 |
+//! | schema histories | members that upgrade and go back | 1 |
+//! | commands | three processes that are killed and partitioned while clients send commands | 1 |
+//! | postgres | three instances that are killed, frozen and cut off, while their server crashes, stalls and fails over. After each fault, each instance must take commands and show no problem. Each acknowledged write that a survivor holds must stay in the log or in a rescued state, and only a recovery may halt the log. Half of the seeds use pgbouncer. `verify postgres` runs it alone, with the tests of single faults and a restore of 1 GB | 2 |
+//! | clients | commands and mirrors behind proxies that cut, delay and swallow bytes, on three members and on two instances | 1 |
+//! | managers | three real managers that are killed and paused; with root and `ip`, they are also partitioned | 3 |
+//! | control loops | more seeds of the simulations that `cargo test` runs only briefly | |
+//! | cluster events | fixed seeds of the cluster's simulation, in which each kind of event must occur, such as a skipped proposal; and eight seeds of forcing by mistake | |
+//! | operator | a failover of an operator with 10 000 machines | |
+//! | large restore | three members that restore 300 MB; it needs 3 GB of memory | |
+//! | sick machines | managers with full disks, wrong clocks and broken streams | |
+//! | optimized engine | the tests of the engine and of `store-btree`, which has its `unsafe` code, at optimization level 3 | |
+//! | loom | all loom models | |
+//! | other tests | the remaining unit tests, and the remaining integration tests that read a seed (`src/seeded.rs`), with the new seed | |
+//!
+//! The gate stops at the first failure, and prints the command that repeats it. A command also fails if it runs no test, or if it hangs:
+//! its limit is twice its planned time, and 15 minutes more. The output of the tests and the managers is in `target/verify`. A table at the
+//! end has the seeds or rounds and the result of each check, and lists the skipped tests.
 
 use std::env;
 use std::ops::Range;

@@ -1,4 +1,20 @@
 //! `cargo xtask verify networks [PART]...` tests overlay networks, from the allocation of addresses to real traffic.
+//!
+//! | part | what it does | needs |
+//! |---|---|---|
+//! | `addresses` | replaces 100 000 tasks on a full network | |
+//! | `engines` | runs managers and Docker Engines in network namespaces | root, `docker.io`, `busybox-static`, `iproute2` |
+//! | `mesh` | sends traffic to virtual IPs, ingress ports and an encrypted network, in an emulated machine | Debian 12 on amd64, 3 GB of memory, `qemu-system-x86`, `docker.io`, `busybox-static`, `iproute2`, `iptables`, `gcc`, `libc6-dev` |
+//!
+//! `mesh` is slow: `--steps deploy,encrypted,kill,restart,update,failover` takes half an hour. `--help` lists all steps. It runs three
+//! managers. With `--pair`, it runs one manager beside an engine, and with `--alone`, one manager without an engine. The first run
+//! downloads Debian's kernel with `apt-get download`, and installs nothing. The scripts are in `mesh/`; begin at `run.sh`. After a run,
+//! `target/mesh/output` has the result of each check, and `target/mesh/logs` has the logs of the managers and the engines.
+//!
+//! - On the host's kernel, it checks name resolution and traffic between tasks, also after a failover and after the engines restart, and
+//!   the drivers `bridge` and `macvlan`.
+//! - In an emulated machine with Docker 20.10.24 and Linux 6.1, it checks virtual IPs, ingress ports and encrypted networks. No request may
+//!   fail during a failover, a restart of each manager, or a `start-first` update.
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};

@@ -1,6 +1,10 @@
 //! `cargo xtask verify package` installs the package and the tarball in a throwaway copy of this machine.
 //!
 //! The scripts are in `xtask/package`.
+//!
+//! It boots systemd in an overlay over the root file system, in namespaces of its own, so it installs nothing on the machine. There,
+//! `package/checks.sh` installs beside a swarm, moves that swarm, bootstraps a new cluster, restarts and upgrades the manager, gives it
+//! `/var/run/docker.sock`, and purges the package.
 
 use std::path::{self, Path};
 

@@ -1,4 +1,4 @@
-//! The Raft settings of a cluster, which this server stores but does not use. `docs/differences.md` has the reasons.
+//! The Raft settings of a cluster, which this server stores but does not use. The reference of `stated` has the reasons.
 
 use store_objects::wire::{Cluster, RaftConfig};
 

@@ -2,6 +2,10 @@
 //!
 //! The file is a chain of links. Each link is a key, sealed with the key that it has replaced. A directory that was plain has the
 //! previous key [`NONE`], so it opens without a key. A link is durable before the directory uses its key, so both keys work after a crash.
+//!
+//! The file has the magic and a byte for the format, and then one link for each change of the unlock key. A link is a nonce (12 bytes), the
+//! new key encrypted with the previous key by AES-256-GCM (32), and the tag (16); the first nine bytes of the file are the associated data.
+//! If the directory was plain, the previous key is 32 zeros.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};

@@ -1,4 +1,25 @@
 #![doc = include_str!("../README.md")]
+//!
+//! # Path of a request
+//!
+//! 1. `incoming.rs` accepts connections up to a limit, for every listener. `remote.rs` starts TLS on those of the TCP port.
+//! 2. `connection.rs` removes `:authority` headers, which the HTTP/2 library may reject.
+//! 3. `http2.rs` reads the request, and `request_pipeline.rs` takes it through the following steps.
+//! 4. `roles.rs` checks whether the client may call the method, and whether this manager is demoted.
+//! 5. `requests.rs` limits the requests of all connections together.
+//! 6. `forward.rs` sends it to the leader, or `routes.rs` to the service here that handles it. `local_copy.rs` says whether this manager's
+//!    state is new enough for a read.
+//! 7. `swarmkit_errors.rs` rewrites errors of the gRPC library to SwarmKit's.
+//!
+//! None of this depends on the kind of listener. `docker.rs` turns requests to Docker's API into such requests.
+//!
+//! # Versions of hyper and h2
+//!
+//! The server relies on behaviour that these libraries do not promise, so `Cargo.toml` allows only versions whose source was read for it.
+//! Before you allow another version, check these points, and run the tests `shared_connection` and `bursts` of `stated`:
+//!
+//! - hyper calls its executor right after the service, for each request in turn (`src/http2/request_sorter.rs`).
+//! - h2 has no further or tighter limits than those in the table of `src/forward/connections.rs`.
 #![allow(
     missing_docs,
     missing_debug_implementations,

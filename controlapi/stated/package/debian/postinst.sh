@@ -18,5 +18,5 @@ if [ -z "$DPKG_ROOT" ] && [ -d /run/systemd/system ]; then
 fi
 if [ -z "$2" ]; then
     echo "Statehouse is installed, but not started. To start it: systemctl enable --now stated"
-    echo "If this machine is in a Docker swarm, first read /usr/share/doc/statehouse/docs/migrating.md."
+    echo "If this machine is in a Docker swarm, first read /usr/share/doc/statehouse/docs/server/migrating.md."
 fi

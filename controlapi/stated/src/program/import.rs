@@ -140,7 +140,7 @@ fn read(source: &Path, key: Option<&[u8; 32]>, is_running: bool) -> Result<Swarm
             "{error}; add --unlock-key-file FILE, which may be /dev/stdin"
         )),
         controlapi_import::Error::Worker(_) if kept_as(source).exists() => refused(format!(
-            "{} was imported already, and its engine is a worker now; start the server, or go back as docs/migrating.md describes",
+            "{} was imported already, and its engine is a worker now; start the server, or go back as docs/server/migrating.md describes",
             source.display()
         )),
         error => refused(error),

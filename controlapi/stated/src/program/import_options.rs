@@ -7,7 +7,7 @@ use controlapi_rpc::SocketAddress;
 /// Take over a swarm: turn the directory of a stopped Docker manager into a state directory
 ///
 /// Afterwards, start the server at the manager's address. The workers come back by themselves, and their containers keep running. A
-/// swarm with autolock needs `--unlock-key-file`, and stays locked. See docs/migrating.md.
+/// swarm with autolock needs `--unlock-key-file`, and stays locked. See docs/server/migrating.md.
 #[derive(Clone, Debug, clap::Args)]
 // The directory comes first, because `--engine` would take it for its address.
 #[command(override_usage = "stated import <SWARM-DIRECTORY> [OPTIONS]")]

@@ -1,4 +1,4 @@
-//! Runs the commands that the READMEs and the tutorial show on a pseudo-terminal, and compares their output.
+//! Runs the commands that the README and the book show on a pseudo-terminal, and compares their output.
 //!
 //! Each fenced block marked `console` is a terminal. The lines between two commands (`$ COMMAND`) are the output of the first. A command
 //! continues after a backslash, and up to the end of a here-document.
@@ -37,14 +37,14 @@ struct Step {
 #[test]
 fn the_readme_shows_real_output() {
     play_file("../../README.md");
-    play_file("../statectl/README.md");
+    play_file("../../docs/server/statectl.md");
 }
 
 #[test]
 #[ignore = "needs docker: cargo xtask ci ignored"]
 fn the_tutorial_shows_real_output() {
     if docker_version().is_some() {
-        play_file("../../docs/tutorial.md");
+        play_file("../../docs/server/tutorial.md");
     }
 }
 

@@ -72,7 +72,7 @@ impl Default for JournalOptions {
 
 impl JournalOptions {
     /// Sets after how many bytes of log the journal saves the state. A small state, or one that has shrunk, is saved earlier;
-    /// `docs/journal.md` in the repository has the thresholds.
+    /// The [crate's page](crate#checkpoints) has the thresholds.
     #[must_use]
     pub const fn with_compaction_bytes(mut self, limit: CompactionLimit) -> Self {
         self.compact_after_bytes = limit;

@@ -58,8 +58,8 @@ use proposer::{
 /// ```
 ///
 /// Each transaction is on disk before it is applied. Transactions that queue up while the disk is busy share the next `fsync` (group
-/// commit). A background thread writes checkpoints so that the log can be compacted. `docs/journal.md` in the
-/// repository describes crash recovery and disk use.
+/// commit). A background thread writes checkpoints so that the log can be compacted. The
+/// [crate's page](crate#crash-recovery) describes crash recovery and disk use.
 ///
 /// Only one process can use a directory at a time. Dropping a journal stops it.
 ///

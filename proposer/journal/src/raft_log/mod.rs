@@ -1,7 +1,7 @@
 //! The log of a cluster member on disk, for an implementation of Raft.
 //!
 //! It stores entries with opaque payloads, and knows nothing of elections or replication. It shares the files, checksums and
-//! guards of [`Journal`](crate::Journal), and can continue its log; `docs/journal.md` describes them.
+//! guards of [`Journal`](crate::Journal), and can continue its log; the crate's page describes them.
 //!
 //! # Order
 //! All writes are durable in the order of the calls. Those that queue up while the disk is busy share the next flush.

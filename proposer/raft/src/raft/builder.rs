@@ -245,7 +245,7 @@ impl RaftBuilder {
     /// start begins a new epoch with an empty transaction, whose version leaps. No watch resumes from before it.
     ///
     /// The survivor first asks every member in its log and in its [list](Self::members). The start fails, and changes nothing, if their
-    /// answers show that forcing could do harm. The guide "Operating a service" of the crate `statehouse` has the rule.
+    /// answers show that forcing could do harm. `docs/operations/members.md` has the rule.
     ///
     /// No rule can see a member that is stopped or cut off. So **destroy the other members' storage, and then remove the setting.**
     /// Otherwise an old copy of the survivor's directory can force again, and the lost members may together still have a quorum.

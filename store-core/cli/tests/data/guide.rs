@@ -24,7 +24,7 @@ fn run_stage(site: &Site, stage: &str) {
             });
             let mut out = Vec::new();
             let command = ObjectCommand::parse_from(["jobs".into()].into_iter().chain(words));
-            let ended = command.run(&site.path("admin.sock"), &mut out);
+            let ended = command.run(site.path("admin.sock"), &mut out);
             let is_trial = line.starts_with("put ") && !line.ends_with("--yes");
             assert_eq!(ended.is_err(), is_trial, "{stage}: {ended:?}");
             out
@@ -66,9 +66,7 @@ fn the_commands_of_the_guide_work() {
     let admin = AdminSocket::new(&store);
     let _server = admin.listen(site.path("admin.sock")).unwrap();
 
-    let guide = include_str!("../../../statehouse/guides/operating.md");
-    let (_, guide) = guide.split_once("## Investigating").unwrap();
-    let (guide, _) = guide.split_once("## Replacing a member").unwrap();
+    let guide = include_str!("../../../../docs/operations/investigating.md");
     let blocks = guide.split("```sh\n").skip(1);
     let lines = blocks.flat_map(|block| block.lines().take_while(|line| *line != "```"));
     for stage in lines.flat_map(stages) {

@@ -1,6 +1,6 @@
 //! An operator for virtual machines, on a single store and a mock hypervisor. This file is a user who tries it out.
 //!
-//! `cargo run -p store-service --example operator` starts it. The guide "An operator" explains it.
+//! `cargo run -p store-service --example operator` starts it. The guide "Reconcilers" explains it.
 
 mod checks;
 mod hypervisor;

@@ -24,7 +24,7 @@ pub struct Item<O> {
     ///
     /// A paused leader may continue a run after another member has taken over. So send the term with each request to another system, and
     /// let that system reject terms below the greatest one that it has seen. The term does not order the requests of one leader: one
-    /// that has timed out may arrive after a later one. If that matters, also send the store's version, as the guide "An operator"
+    /// that has timed out may arrive after a later one. If that matters, also send the store's version, as the guide "Reconcilers"
     /// does.
     pub term: Option<Term>,
 }

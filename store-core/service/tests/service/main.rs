@@ -11,7 +11,6 @@ mod large_deletions;
 mod late_retries;
 mod liveness;
 mod member;
-mod names;
 mod ordinary_types;
 mod own_proposer;
 mod quota;

@@ -22,7 +22,7 @@ use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
 /// A field that holds a `T` as its encoding, which takes a fraction of the memory of a large struct.
 ///
 /// A write only copies the bytes, and a clone shares them. Your program makes, reads and modifies the value explicitly. JSON, `Debug` and
-/// digests show the `T`. [Large objects](crate::guides::large_objects) says when to use it, and what it cannot do.
+/// digests show the `T`. The guide "Large objects" says when to use it, and [these rules](crate#stowed-fields) what it cannot do.
 ///
 /// ```
 /// # use store_core::Stowed;

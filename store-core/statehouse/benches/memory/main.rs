@@ -1,4 +1,4 @@
-//! `cargo xtask bench memory [-- OBJECTS]` prints the measured tables of `docs/limits.md`. It needs Linux, and 5 GB of memory and of disk.
+//! `cargo xtask bench memory [-- OBJECTS]` measures the memory of a state, and its peaks. It needs Linux, and 5 GB of memory and of disk.
 //!
 //! Each journal, member and data command is a [worker], so that it has a heap and a peak of its own. This file has the scenarios.
 

@@ -1,4 +1,15 @@
 //! The service of one member: its HTTP routes, and the work that it does while it leads.
+//!
+//! | request | meaning |
+//! |---|---|
+//! | `POST /TENANT/requests/ID` with `"open"` or `"close"` | creates a tenant, or deletes it with all its jobs |
+//! | the same with `{"submit": {"payload": "mail", "priority": 5, "delay": 0}}` | adds a job |
+//! | the same with `{"claim": {"timeout": 60}}` | returns the most urgent job that is ready, or `null`, and hides it for 60 seconds |
+//! | the same with `{"finish": {"id": 7, "attempt": 1}}` | ends a job; it expires an hour later |
+//! | `GET /TENANT/jobs?after=TOKEN` | returns a page of jobs |
+//! | `GET /TENANT/events` | sends the tenant's jobs and then their changes, as server-sent events |
+//! | `GET /ready` | returns status 200 once this member has a state |
+//! | `GET /metrics` | returns the metrics of the store, the cluster and the commands |
 
 use std::time::Duration;
 

@@ -56,8 +56,10 @@ fn the_manifests_and_the_guides_have_the_default_quota() {
         let line = manifest.lines().find(|line| line.contains("QUOTA_MIB"));
         assert!(line.unwrap().contains(&format!("\"{quota}\"")));
     }
-    assert!(include_str!("../../README.md").contains(&format!("set_quota(Some({quota} << 20))")));
-    assert!(include_str!("../../../guides/memory.md").contains(&format!("default is {quota} MiB")));
+    let tutorial = include_str!("../../../../docs/library/tutorial.md");
+    assert!(tutorial.contains(&format!("set_quota(Some({quota} << 20))")));
+    let memory = include_str!("../../../../docs/library/memory.md");
+    assert!(memory.contains(&format!("default is {quota} MiB")));
 }
 
 /// Repeats a probe until its answer ends with this line.

@@ -289,7 +289,7 @@ impl History<'_> {
     }
 }
 
-/// Returns the frames of the jobs in a small checkpoint. See `docs/formats.md`.
+/// Returns the frames of the jobs in a small checkpoint. See `store-core/src/saved/mod.rs`.
 fn records(saved: &[u8]) -> Vec<Vec<u8>> {
     fn number(from: &mut &[u8]) -> usize {
         let digit = usize::from(*from.split_off_first().unwrap());

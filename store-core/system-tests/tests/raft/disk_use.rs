@@ -1,4 +1,4 @@
-//! The directory of a journal or a member stays within the bound of `docs/journal.md`, however its state grows and shrinks.
+//! The directory of a journal or a member stays within the bound of `docs/operations/limits.md`, however its state grows and shrinks.
 //!
 //! The log kept its last entries whatever their size, and only a growing log made it save the state. So after a cleanup, a directory was
 //! larger than before, and stayed so.

@@ -1,4 +1,4 @@
-//! Members that run different releases of a program, and the rows of store-core's guide "Changing a table".
+//! Members that run different releases of a program, and the rows of the guide "Changing a table".
 
 mod releases;
 mod rig;

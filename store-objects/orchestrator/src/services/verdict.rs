@@ -15,7 +15,7 @@ use crate::tasks::{
     observed, reached, reason, updated,
 };
 
-/// What has become of a task: the rows of the table in `docs/services.md`.
+/// What has become of a task: the rows of the table in `docs/server/services.md`.
 #[derive(Clone, Copy)]
 enum Case {
     /// It found no node, or stayed in one state before it ran, until this time.

@@ -16,7 +16,7 @@ use stated_manager::{certificate_file, demotion};
 use super::enrollment::{self, Enrollment, Step, unusable};
 use crate::program::error::RunError;
 
-/// The names of `docs/formats.md`, except for the checkpoints, the lock and the enrollment.
+/// The names of `docs/internals/formats.md`, except for the checkpoints, the lock and the enrollment.
 const NAMES: [&str; 9] = [
     certificate_file::NAME,
     demotion::FILE,

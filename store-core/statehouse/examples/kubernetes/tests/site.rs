@@ -14,8 +14,8 @@ use statehouse::raft::Authority;
 use statehouse::service::{Failure, Shutdown};
 use tempfile::TempDir;
 
+use crate::Settings;
 use crate::service::Tables;
-use crate::{Settings, serve};
 
 const PATIENCE: Duration = Duration::from_mins(1);
 

@@ -1,4 +1,4 @@
-//! The rules of `docs/services.md` that hold whatever happens to the nodes. They use only what a client sees.
+//! The rules of `docs/server/services.md` that hold whatever happens to the nodes. They use only what a client sees.
 
 use std::collections::BTreeSet;
 use std::mem::{replace, take};

@@ -216,8 +216,9 @@ async fn main() {
     if let Some(command) = &args.command {
         command.run_and_exit::<Tables>(&args.store);
     }
-    let log = tracing_subscriber::fmt();
-    log.with_env_filter("info,openraft=off").init();
+    let filter = std::env::var("RUST_LOG").unwrap_or("info,openraft=off".into());
+    let log = tracing_subscriber::fmt().with_env_filter(filter);
+    log.with_ansi(false).init();
     if let Err(error) = run(args).await {
         eprintln!("error: {error}");
         std::process::exit(1);

@@ -1,3 +1,5 @@
+//! [book]: crate
+//!
 #![doc = include_str!("../README.md")]
 
 mod age;

@@ -102,6 +102,7 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
         } else {
             fs::copy(entry.path(), &to)?;
             // Otherwise the start would compete with the writing of this copy.
+            #[expect(clippy::disallowed_methods, reason = "a failure ends the benchmark")]
             fs::File::open(to)?.sync_all()?;
         }
     }

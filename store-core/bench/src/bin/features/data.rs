@@ -73,7 +73,7 @@ fn run_child(words: &[&dyn AsRef<Path>]) -> Cost {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command
         .arg("--child")
-        .args(words.iter().map(|it| it.as_ref()))
+        .args(words.iter().map(AsRef::as_ref))
         .stderr(Stdio::inherit());
     let output = String::from_utf8(command.output().unwrap().stdout).unwrap();
     let figures: Vec<f64> = output
@@ -120,19 +120,19 @@ fn decoding(world: &World) -> Cost {
 
 fn backup_file(world: &World) -> PathBuf {
     world.made("backup", |path| {
-        drop(world.store().backup().to_file(path).wait().unwrap())
+        drop(world.store().backup().to_file(path).wait().unwrap());
     })
 }
 
 fn sql_file(world: &World) -> PathBuf {
     world.made("backup.db", |path| {
-        world.db().backup(MAIN_DB, path, None::<fn(_)>).unwrap()
+        world.db().backup(MAIN_DB, path, None::<fn(_)>).unwrap();
     })
 }
 
 fn checkpoint_dir(world: &World) -> PathBuf {
     world.made("checkpoint", |dir| {
-        _ = in_child(world, &[&"bootstrap", dir, &backup_file(world)])
+        _ = in_child(world, &[&"bootstrap", dir, &backup_file(world)]);
     })
 }
 
@@ -208,7 +208,7 @@ pub(crate) fn export(world: &World) -> Row {
         let bytes: Vec<_> = world.objects().iter().map(|it| encode(it)).collect();
         let mut out = BufWriter::new(File::create(world.fresh("out")).unwrap());
         time_each(bytes.len(), |at| {
-            serde_json::to_writer(&mut out, &decode(&bytes[at])).unwrap()
+            serde_json::to_writer(&mut out, &decode(&bytes[at])).unwrap();
         })
     })
 }
@@ -219,7 +219,7 @@ pub(crate) fn import(world: &World) -> Row {
         object: Workload,
     }
     let export = world.made("export", |path| {
-        _ = in_child(world, &[path, &"export", &backup_file(world)])
+        _ = in_child(world, &[path, &"export", &backup_file(world)]);
     });
     let ours = in_child(
         world,
@@ -299,7 +299,7 @@ fn sql_index(world: &World) -> Cost {
     let db = world.db();
     let (cost, ()) = time(|| {
         db.execute_batch("CREATE INDEX by_image ON workload (body ->> '$.spec.image')")
-            .unwrap()
+            .unwrap();
     });
     db.execute_batch("DROP INDEX by_image").unwrap();
     cost.each(world.size)
@@ -331,7 +331,9 @@ fn beyond_history(world: &World) -> (Store<Tables>, Position, usize) {
         })
     };
     let pending: Vec<_> = ids.chunks(20).map(submit).collect();
-    pending.into_iter().for_each(|it| _ = it.wait().unwrap());
+    for pending in pending {
+        pending.wait().unwrap();
+    }
     (store, position, ids.len())
 }
 

@@ -13,7 +13,8 @@
 //! padded with a zero digit.
 //!
 //! A Raft state wraps a checkpoint: the stamp, the index of the last entry (8 bytes), a length (4 bytes) with that entry's ID and the
-//! members, the checkpoint, and a CRC-32. In a cluster that was bootstrapped from a backup, the first Raft state takes the place of entry 0.
+//! members, the checkpoint, and a CRC-32. In a cluster that was bootstrapped from a backup, the first Raft state takes the place of
+//! entry 0.
 //!
 //! A plain backup is a checkpoint. Nothing may follow after its end.
 

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the record at each position belongs to the change at that position.
 //!
-//! A transaction owns its bytes. A write encodes its object into the transaction's buffer (`schema/records.rs`), where the size limit, the
+//! A transaction owns its bytes. A write encodes its object into the transaction's buffer, where the size limit, the
 //! quota and the log read it. The buffer and the events together are the payload (`schema/logged.rs`). On a follower, the buffer has the
 //! records that the changes came with. A schema can choose only the frame around a record (`schema/framing.rs`).
 //!

@@ -14,8 +14,7 @@ use crate::store::{Core, Store};
 /// # Changing a table
 impl<S: Schema> Store<S> {
     /// Stores each object of a table anew that an earlier release has written in another form, and returns their number. Once the log is
-    /// also compacted, the table no longer needs its old structs, aliases and
-    /// declarations.
+    /// also compacted, the table no longer needs its old structs, aliases and declarations.
     ///
     /// Call it on the leader. Each of those objects gets a new version, and watchers receive an update. Its values and times stay, and no
     /// rule is asked. It takes many transactions, between which other writers have their turns. If it fails, call it again.

@@ -62,9 +62,9 @@ fn told(outcomes: [&str; 6]) -> String {
 }
 
 #[test]
-fn the_example_of_the_readme_can_be_applied() {
-    let readme = include_str!("../../../../docs/server/statectl.md");
-    let (_, rest) = readme.split_once("```yaml\n").unwrap();
+fn the_example_of_the_book_can_be_applied() {
+    let page = include_str!("../../../../docs/server/statectl.md");
+    let (_, rest) = page.split_once("```yaml\n").unwrap();
     let (example, _) = rest.split_once("```").unwrap();
     let ended = Terminal::open().run_with("apply -f -", example);
     assert_eq!(

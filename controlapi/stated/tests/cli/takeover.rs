@@ -1,4 +1,5 @@
-//! Takes over swarms of real Docker Engines, and goes back, by the steps of `docs/server/migrating.md`. `cargo xtask verify takeover` runs this.
+//! Takes over swarms of real Docker Engines, and goes back, by the steps of `docs/server/migrating.md`.
+//! `cargo xtask verify takeover` runs this.
 
 use std::fs;
 

@@ -71,7 +71,7 @@ impl Default for JournalOptions {
 }
 
 impl JournalOptions {
-    /// Sets after how many bytes of log the journal saves the state. A small state, or one that has shrunk, is saved earlier;
+    /// Sets after how many bytes of log the journal saves the state. A small state, or one that has shrunk, is saved earlier.
     /// The [crate's page](crate#checkpoints) has the thresholds.
     #[must_use]
     pub const fn with_compaction_bytes(mut self, limit: CompactionLimit) -> Self {

@@ -1,4 +1,5 @@
-//! The rules of `docs/server/services.md` in full, for nodes that stay healthy. They use only what a client sees, and no code of the orchestrator.
+//! The rules of `docs/server/services.md` in full, for nodes that stay healthy. They use only what a client sees, and no code of the
+//! orchestrator.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::replace;

@@ -101,5 +101,6 @@ fn small_writes_go_on() {
 fn writes_wait_at_the_limit_and_heartbeats_do_not() {
     // Longer than an election, and than the timeout for an answer.
     let early = write_behind_a_restore(80, 1 << 20, 64, Duration::from_secs(6));
-    assert_eq!(early, 64, "64 MiB");
+    // A follower checks its limit of 64 MiB for each append. If it lags, its last append has the write that waits for the other one, too.
+    assert!((64..=65).contains(&early), "{early} writes of a MiB");
 }

@@ -12,7 +12,7 @@ use crate::markdown;
 use crate::workspace::{self, Metadata, root};
 
 /// The count with Rust 1.100. Lower it after each saving, together with the figure in `docs/internals/benchmarks.md`.
-const LINES: usize = 62_900;
+const LINES: usize = 59_900;
 
 /// Prints the count.
 ///

@@ -112,7 +112,7 @@
 //! | The server may be a physical copy. | The server has restarted or was replaced, and a starting instance has reached it through a host that the last leader's URL lacks. | nothing |
 //!
 //! So a rollout to the URL of a copy stalls, while the old instances serve. A restart, a crash, `pg_upgrade`, a new name for the running
-//! server, and a failover without a loss need no command. A physical copy behind the same name cannot be told from a failover.
+//! server, and a failover without a loss need no command. An instance treats a physical copy with the same name as a failover.
 //!
 //! The subcommand `resume` of `store-cli`, or [`Database::resume`], ends a halt with the newest rescued state or with the database's. It
 //! first asks the hosts of its URL and of the last election. If the service still exists there, it halts that one, or refuses if that one

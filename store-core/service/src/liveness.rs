@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use crate::failure::Failure;
 
 const ROUND: Duration = Duration::from_secs(1);
-/// So many agents are declared gone at a time, and share their flushes.
+/// The number of agents that the leader declares gone at once. Their writes share flushes.
 const AT_ONCE: usize = 64;
 
 type Key = Box<[u8]>;

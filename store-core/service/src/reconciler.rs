@@ -299,7 +299,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         }
     }
 
-    /// Like [`Reconciler::run`], but on this member whoever leads. Use it for what each machine has of its own, such as files. On a
+    /// Like [`Reconciler::run`], but also runs while this member follows. Use it for a machine's own resources, such as files. On a
     /// member that has no state yet, it begins when the state has arrived.
     pub async fn run_here<W>(self, work: impl Fn(Item<O>) -> W) -> WatchEnd
     where

@@ -142,7 +142,7 @@ impl<S: Schema> Service<S> {
         });
     }
 
-    /// Like [`Service::reconcile`], but on this member whoever leads, like [`Reconciler::run_here`].
+    /// Like [`Service::reconcile`], but also runs while this member follows, like [`Reconciler::run_here`].
     pub fn reconcile_here<O: Kind<S>, W>(
         &mut self,
         name: &'static str,

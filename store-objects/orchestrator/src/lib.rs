@@ -154,7 +154,7 @@
 //! | a service is scaled down, removed, or updated while its tasks stop | some tasks are deleted although they still run | tasks are deleted after they have stopped | their ports and resources are not given away too early |
 //! | a service is scaled down and up again | tasks that stop count as replicas; with restart condition `none`, the service stays too small | they do not count | the service has as many tasks as wanted |
 //! | the manager stops a task, for example on a drained node | the restart policy decides about a successor, and it counts as an attempt | there is always a successor | the task has not ended by itself |
-//! | restart attempts are limited within a window | the limit is never reached if so many restarts take longer than the window | a task that stays up for the window resets the number of attempts | a task that always fails is given up |
+//! | restart attempts are limited within a window | the limit is never reached if the allowed restarts together take longer than the window | a task that stays up for the window resets the number of attempts | a task that always fails is given up |
 //! | a node is drained, and the service starts new tasks first | the old task stops first | the new task runs first, unless it finds no node or fails | draining does not interrupt the service |
 //! | an old task takes long to stop | the new one starts after a minute | after its grace period and 50 s, so also a minute by default | both may use the same data |
 //! | a service is scaled down and up again, or a job runs again, while old tasks stop | the new tasks start at once | they wait for the old tasks | both may use the same data |

@@ -27,8 +27,8 @@ const OTHER_PROGRAMS: [&str; 5] = ["cargo ", "curl ", "kubectl ", "psql ", "syst
 pub(super) fn check(release: &LastRelease, released: &Path, upgrading: &Upgrading) -> Result<()> {
     let listing = format!("git ls-tree -r --name-only {}", release.commit);
     let (before, today) = (
-        manual(released, &listing, false)?,
-        manual(&root(), "git ls-files", true)?,
+        manual(released, &listing)?,
+        manual(&root(), "git ls-files")?,
     );
     let today: BTreeSet<_> = today.iter().flat_map(|page| words(page)).collect();
     let shown: BTreeSet<_> = before.iter().flat_map(|page| names(page)).collect();
@@ -43,9 +43,8 @@ pub(super) fn check(release: &LastRelease, released: &Path, upgrading: &Upgradin
     Ok(())
 }
 
-/// Returns the pages of the manual among the files that a command lists. The description of each library is one of them, and with
-/// `reads_modules` that of each other module.
-fn manual(dir: &Path, listing: &str, reads_modules: bool) -> Result<Vec<String>> {
+/// Returns the pages of the manual among the files that a command lists. The description of each library is a page, too.
+fn manual(dir: &Path, listing: &str) -> Result<Vec<String>> {
     let files = CommandLine::parse(listing)?.output()?;
     let mut pages = Vec::new();
     for file in files.lines().filter(|file| !NO_MANUAL.contains(file)) {
@@ -53,7 +52,7 @@ fn manual(dir: &Path, listing: &str, reads_modules: bool) -> Result<Vec<String>>
         let extension = Path::new(file).extension().unwrap_or_default();
         if extension == "md" {
             pages.push(read()?);
-        } else if file.ends_with("src/lib.rs") || extension == "rs" && reads_modules {
+        } else if file.ends_with("src/lib.rs") {
             let source = read()?;
             let lines = source.lines().filter_map(|it| it.strip_prefix("//! "));
             pages.push(lines.flat_map(|line| [line, "\n"]).collect());

@@ -93,12 +93,7 @@ pub(super) fn check(
         output.status.success() || !errors.is_empty(),
         "cargo has failed before it compiled the examples"
     );
-    let has_step = |error: &&Value| {
-        let spans = error["spans"].as_array().into_iter().flatten();
-        spans
-            .filter_map(marked_code)
-            .any(|code| upgrading.names(&code))
-    };
+    let has_step = |error: &&Value| marked_code(error).is_some_and(|code| upgrading.names(&code));
     let broken = errors.into_iter().filter(|error| !has_step(error));
     let broken: String = broken
         .filter_map(|error| error["rendered"].as_str())
@@ -110,9 +105,10 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Returns the code that a span of a diagnostic marks, within its first line.
-fn marked_code(span: &Value) -> Option<String> {
-    let line = &span["text"][0];
+/// Returns the code that a diagnostic of the compiler marks, within its first line.
+fn marked_code(diagnostic: &Value) -> Option<String> {
+    let spans = diagnostic["spans"].as_array()?;
+    let line = &spans.iter().find(|span| span["is_primary"] == true)?["text"][0];
     let column = |name: &str| usize::try_from(line[name].as_u64()?).ok()?.checked_sub(1);
     let before_end = line["text"]
         .as_str()?

@@ -66,7 +66,14 @@ fn write_behind_a_restore(writes: usize, bytes: usize, commits: usize, wait: Dur
             until("both followers", || {
                 (AT_GATE.load(SeqCst) == 2).then_some(())
             });
-            for _ in 0..writes {
+            for written in 0..writes {
+                // A follower checks its limit for each append. If it lagged, one append could bring it this write with an earlier write.
+                if written == commits {
+                    until("both followers have stored the writes", || {
+                        let members = store.cluster().unwrap().stats().members;
+                        members.iter().all(|it| it.lag == 0).then_some(())
+                    });
+                }
                 put(&store, 1, bytes);
                 done.fetch_add(1, SeqCst);
             }
@@ -101,6 +108,5 @@ fn small_writes_go_on() {
 fn writes_wait_at_the_limit_and_heartbeats_do_not() {
     // Longer than an election, and than the timeout for an answer.
     let early = write_behind_a_restore(80, 1 << 20, 64, Duration::from_secs(6));
-    // A follower checks its limit of 64 MiB for each append. If it lags, its last append has the write that waits for the other one, too.
-    assert!((64..=65).contains(&early), "{early} writes of a MiB");
+    assert_eq!(early, 64, "64 MiB");
 }

@@ -46,9 +46,14 @@ fn put(store: &Store<Rows>, id: u32, bytes: usize) {
 
 /// Writes objects of a size behind a restore that the followers cannot finish. Lets them finish once `commits` writes are committed and
 /// `wait` has passed. Returns how many were committed by then.
-fn write_behind_a_restore(writes: usize, bytes: usize, commits: usize, wait: Duration) -> usize {
-    let _user = GATE_USER.lock().unwrap_or_else(PoisonError::into_inner);
-    let cluster = Cluster::<Rows>::start(Store::new);
+fn write_behind_a_restore(
+    cluster: &Cluster<Rows>,
+    writes: usize,
+    bytes: usize,
+    commits: usize,
+    wait: Duration,
+) -> usize {
+    let followers = cluster.members().len() - 1;
     let (store, mut saved) = (cluster.leader().store.clone(), Vec::new());
     put(&store, GATED, 0);
     store.save(&mut saved).unwrap();
@@ -63,17 +68,10 @@ fn write_behind_a_restore(writes: usize, bytes: usize, commits: usize, wait: Dur
         let client = proposer::internal::threads::builder("client");
         let client = client.spawn_scoped(scope, || {
             store.restore(&*saved).unwrap();
-            until("both followers", || {
-                (AT_GATE.load(SeqCst) == 2).then_some(())
+            until("the followers", || {
+                (AT_GATE.load(SeqCst) == followers).then_some(())
             });
-            for written in 0..writes {
-                // A follower checks its limit for each append. If it lagged, one append could bring it this write with an earlier write.
-                if written == commits {
-                    until("both followers have stored the writes", || {
-                        let members = store.cluster().unwrap().stats().members;
-                        members.iter().all(|it| it.lag == 0).then_some(())
-                    });
-                }
+            for _ in 0..writes {
                 put(&store, 1, bytes);
                 done.fetch_add(1, SeqCst);
             }
@@ -97,8 +95,10 @@ fn write_behind_a_restore(writes: usize, bytes: usize, commits: usize, wait: Dur
 #[test]
 #[ignore = "takes long: cargo xtask ci ignored"]
 fn small_writes_go_on() {
+    let _user = GATE_USER.lock().unwrap_or_else(PoisonError::into_inner);
+    let cluster = Cluster::start(Store::new);
     assert_eq!(
-        write_behind_a_restore(3_000, 1, 3_000, Duration::ZERO),
+        write_behind_a_restore(&cluster, 3_000, 1, 3_000, Duration::ZERO),
         3_000
     );
 }
@@ -106,7 +106,12 @@ fn small_writes_go_on() {
 #[test]
 #[ignore = "outlasts timeouts: cargo xtask ci ignored"]
 fn writes_wait_at_the_limit_and_heartbeats_do_not() {
+    let _user = GATE_USER.lock().unwrap_or_else(PoisonError::into_inner);
+    let cluster = Cluster::start(Store::new);
+    // A follower counts an append once it has stored it, so it also takes the appends that are already in flight. With one follower left,
+    // each write waits for that follower's answer, and the count is exact.
+    cluster.stop(cluster.follower().id);
     // Longer than an election, and than the timeout for an answer.
-    let early = write_behind_a_restore(80, 1 << 20, 64, Duration::from_secs(6));
+    let early = write_behind_a_restore(&cluster, 80, 1 << 20, 64, Duration::from_secs(6));
     assert_eq!(early, 64, "64 MiB");
 }

@@ -16,24 +16,8 @@ use crate::command_line::CommandLine;
 use crate::markdown;
 use crate::workspace::{Kind, Metadata, Package, root};
 
-/// The unpublished crates that test the guides, and the README of the derives. In release 0.2.14, that is `store-misuse`.
-const GUIDES: [&str; 2] = ["store-book", "store-misuse"];
-
-/// The crates whose names have changed since the last release. A user can keep the former name with `package` in the manifest.
-const RENAMED: [(&str, &str); 12] = [
-    ("control-authority", "controlapi-authority"),
-    ("control-core", "controlapi"),
-    ("control-demo", "controlapi-demo"),
-    ("control-docker", "controlapi-docker"),
-    ("control-import", "controlapi-import"),
-    ("control-rpc", "controlapi-rpc"),
-    ("control-rules", "controlapi-rules"),
-    ("control-testing", "stated-testing"),
-    ("controlapi", "stated"),
-    ("controlapi-manager", "stated-manager"),
-    ("controlapi-server", "stated-net"),
-    ("controlapi-services", "stated-grpc"),
-];
+/// The unpublished crate that tests the guides, and the README of the derives.
+const GUIDES: &str = "store-book";
 
 /// Checks the programs of a release. Nothing is linked or run. An error passes if it marks an item that has an upgrade step.
 pub(super) fn check(
@@ -45,15 +29,14 @@ pub(super) fn check(
     let cargo = CommandLine::parse(
         "cargo check --workspace --all-targets --all-features --keep-going --message-format json",
     )?;
-    let is_used =
-        |package: &&Package| package.publish.is_none() || GUIDES.contains(&&*package.name);
+    let is_used = |package: &&Package| package.publish.is_none() || package.name == GUIDES;
     for package in packages(released)?.iter().filter(is_used) {
         let dir = workspace.join(format!("released-{}", package.name));
         write_package(
             &dir,
-            &(dependencies(package, today, renamed)? + &programs(package, today)?),
+            &(dependencies(package, today)? + &programs(package, today)?),
         )?;
-        // `GUIDES` have the pages of the macros.
+        // `GUIDES` has the pages of the macros.
         if package.targets_of("proc-macro").next().is_none() {
             write_pages(package, &dir.join("examples"))?;
         }
@@ -63,7 +46,7 @@ pub(super) fn check(
         let is_macro = package.targets_of("proc-macro").next().is_some();
         let text = format!(
             "[lib]\nproc-macro = {is_macro}\n{}",
-            dependencies(package, today, |name| name)?
+            dependencies(package, today)?
         );
         write_package(&workspace.join(format!("features-{}", package.name)), &text)?;
     }
@@ -131,11 +114,11 @@ fn packages(dir: &Path) -> Result<Vec<Package>> {
 }
 
 /// Returns the dependencies of `package` as TOML. Members of the workspace are taken from the working tree.
-fn dependencies(package: &Package, today: &Metadata, rename: fn(&str) -> &str) -> Result<String> {
+fn dependencies(package: &Package, today: &Metadata) -> Result<String> {
     let mut text = String::new();
     for dependency in &package.dependencies {
         // Pinned previews are internals of a crate, and an old pin would conflict with a new one.
-        let is_foreign = member(rename(&dependency.name), today).is_none();
+        let is_foreign = member(&dependency.name, today).is_none();
         if dependency.name == package.name || is_foreign && dependency.req.starts_with('=') {
             continue;
         }
@@ -158,7 +141,7 @@ fn dependencies(package: &Package, today: &Metadata, rename: fn(&str) -> &str) -
                 same.unwrap_or(dependency).req
             )
         };
-        let source = member(rename(name), today).unwrap_or_else(version);
+        let source = member(name, today).unwrap_or_else(version);
         writeln!(
             text,
             "[{}{table}.{}]\n{source}\ndefault-features = {}\nfeatures = {}",
@@ -181,7 +164,7 @@ fn programs(package: &Package, today: &Metadata) -> Result<String> {
         .next()
         .is_some()
     {
-        let path = member(renamed(name), today)
+        let path = member(name, today)
             .with_context(|| format!("the released crate `{name}` was removed"))?;
         writeln!(text, "[dependencies.{name}]\n{path}\n[features]")?;
         for feature in package.features() {
@@ -230,14 +213,6 @@ fn member(name: &str, today: &Metadata) -> Option<String> {
         "package = \"{name}\"\npath = {}",
         json!(root().join(member.dir()))
     ))
-}
-
-/// Returns today's name of a crate of the last release.
-fn renamed(name: &str) -> &str {
-    RENAMED
-        .iter()
-        .find(|(former, _)| *former == name)
-        .map_or(name, |(_, today)| today)
 }
 
 /// Writes a package with an empty library. Warnings are allowed.

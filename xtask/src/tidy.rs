@@ -33,6 +33,7 @@ const RULES: &[fn(&Tree) -> Vec<Finding>] = &[
     docs::plain_markdown,
     guides::programs,
     unrun::unit_tests,
+    unrun::readme_examples,
     unrun::seeded_tests,
     unrun::simulations,
 ];

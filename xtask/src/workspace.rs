@@ -218,6 +218,8 @@ pub(crate) struct Target {
     pub(crate) doc: bool,
     /// Whether `cargo test` runs its tests by default.
     pub(crate) test: bool,
+    /// Whether `cargo test` runs the examples in its documentation.
+    pub(crate) doctest: bool,
     pub(crate) src_path: PathBuf,
 }
 
@@ -235,6 +237,7 @@ impl Target {
             kind: vec![kind.to_owned()],
             doc: true,
             test: true,
+            doctest: true,
             src_path: root().join(source),
         }
     }

@@ -29,7 +29,7 @@ mod library {
 /// The examples in these READMEs need a store, on which their crates do not depend.
 #[cfg(doctest)]
 mod readmes {
-    #[doc = include_str!("../../derive/README.md")]
+    #[doc = include_str!("../../../store-core/derive/README.md")]
     mod derive {}
     #[doc = include_str!("../../../proposer/postgres/README.md")]
     mod postgres {}

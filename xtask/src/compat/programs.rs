@@ -16,7 +16,7 @@ use crate::command_line::CommandLine;
 use crate::markdown;
 use crate::workspace::{Kind, Metadata, Package, root};
 
-/// The unpublished crate that tests the guides, and the README of the derives.
+/// The unpublished crate that tests the guides, and the READMEs of the crates without documentation tests.
 const GUIDES: &str = "store-book";
 
 /// Checks the programs of a release. Nothing is linked or run. An error passes if it marks an item that has an upgrade step.
@@ -36,8 +36,8 @@ pub(super) fn check(
             &dir,
             &(dependencies(package, today)? + &programs(package, today)?),
         )?;
-        // `GUIDES` has the pages of the macros.
-        if package.targets_of("proc-macro").next().is_none() {
+        // A crate without documentation tests may lack the dependencies of its pages. `GUIDES` has those pages.
+        if package.targets.iter().any(|target| target.doctest) {
             write_pages(package, &dir.join("examples"))?;
         }
     }

@@ -18,7 +18,7 @@ const EXCERPTS: &[(&str, &str)] = &[
     ),
 ];
 /// The file that makes documentation tests of the other blocks.
-const DOCTESTS: &str = "store-core/book/src/lib.rs";
+pub(super) const DOCTESTS: &str = "store-core/book/src/lib.rs";
 const JOBS: &str = "store-core/statehouse/examples/jobs";
 const JOB_QUEUE: &str = "store-core/statehouse/examples/job_queue/";
 const OPERATOR: &str = "store-core/service/examples/operator/operator.rs";

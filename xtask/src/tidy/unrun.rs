@@ -1,7 +1,8 @@
 //! Rules against tests that never run, or never get a new seed.
 
+use super::guides::DOCTESTS;
 use super::{Finding, Tree};
-use crate::seeded;
+use crate::{markdown, seeded};
 
 /// Rule: a library with `test = false` has no unit tests.
 pub(super) fn unit_tests(tree: &Tree) -> Vec<Finding> {
@@ -29,6 +30,31 @@ pub(super) fn unit_tests(tree: &Tree) -> Vec<Finding> {
             ),
             fix: "remove that line from the manifest, or move the tests to `tests`".to_owned(),
         }));
+    }
+    findings
+}
+
+/// Rule: the Rust in a crate's README is compiled, by the crate's own documentation tests or by those of the book.
+pub(super) fn readme_examples(tree: &Tree) -> Vec<Finding> {
+    let book = tree.text(DOCTESTS).unwrap_or_default();
+    let mut findings = Vec::new();
+    for package in tree.metadata.members() {
+        let readme = format!("{}/README.md", package.dir());
+        let text = tree.text(&readme).unwrap_or_default();
+        let is_tested = package.targets.iter().any(|it| it.doctest) || book.contains(&readme);
+        if !is_tested && markdown::doctests(text).next().is_some() {
+            findings.push(Finding {
+                rule: "unrun",
+                at: readme,
+                problem: format!(
+                    "its Rust is never compiled, because {} has `doctest = false`",
+                    package.name
+                ),
+                fix: format!(
+                    "remove that line from the manifest, or include the page in {DOCTESTS}"
+                ),
+            });
+        }
     }
     findings
 }

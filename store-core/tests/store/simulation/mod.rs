@@ -7,7 +7,8 @@
 //! - an acknowledged transaction is in the log exactly once, an aborted one never ([`check`]);
 //! - versions have no gaps, and every store has the same state, epoch and digest at each version ([`history`]);
 //! - every transaction, even a rejected one, read the committed state right before it;
-//! - `modify` changes the object right before it, although its closure first runs outside of the lock ([`modification`]);
+//! - `modify` changes the object right before it, and never finds it stale, although its closure first runs outside of the lock
+//!   ([`modification`]);
 //! - the report of a batch names exactly the steps and versions that it committed, even if the batch failed ([`batch`]);
 //! - versions agree with real time: histories are linearizable;
 //! - if a proposal is aborted, so is everything that depends on it;

@@ -179,7 +179,7 @@ impl World {
             return;
         }
         if let Some(store) = self.store(at).filter(|_| self.random.one_in(6)) {
-            return modification::submit(&store, &self.log, &mut self.random);
+            return modification::submit(&store, &self.log, &mut self.random, &self.report);
         }
         let number = self.operations.len();
         let operation = Operation::begin(number, &self.stores[at], &self.log, &mut self.random);

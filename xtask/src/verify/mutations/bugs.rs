@@ -513,6 +513,13 @@ pub(super) const STORE_BUGS: &[Edit] = &[
     Edit {
         what: "a prepared update replaces an object that has changed meanwhile",
         file: "store-core/src/commit/prepared.rs",
+        original: "let table = self.tables.any(old.ordinal());",
+        replacement: "let table = self.tables.any(old.ordinal()); let old = match table.slot_of(&old) { \
+            Some(slot) if BUG => self.tables.object(crate::schema::row::Row { ordinal: old.ordinal(), slot }), _ => old };",
+    },
+    Edit {
+        what: "a prepared update fails if its object has changed meanwhile",
+        file: "store-core/src/commit/prepared.rs",
         original: "table.address(*slot) == Some(old.address())",
         replacement: "BUG || table.address(*slot) == Some(old.address())",
     },

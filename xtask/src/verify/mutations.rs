@@ -34,8 +34,9 @@ const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 6] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
+        // The other test of `overlaps` has no seed, so its failure would end the run.
         checks::updates(
-            "simulation::endings simulation::global_updates simulation::healthy simulation::overlaps simulation::stories",
+            "simulation::endings simulation::global_updates simulation::healthy simulation::overlaps::a_successor_waits simulation::stories",
         )
     }),
     (Simulation::Evolution, evolution::BUGS, || {

@@ -189,7 +189,7 @@
 //! | `statehouse_rescue_part` | one state for each epoch that has lost writes, until you delete it |
 //! | `statehouse_log` | the rows since the previous checkpoint. The leader saves one by the rules of a journal: after 16 MiB to 64 MB, or 7/8 of a larger state |
 //! | forwarded commands | 4 MiB each. An instance waits for 4 096 replies and 32 MiB of requests at most. A leader works on 32 MiB, and counts 64 KiB for each reply, so on up to 512 at once; the others wait in the table |
-//! | `statehouse_mail`, `statehouse_instance` | unlogged. Each minute, the leader removes the messages that nobody has read, and the instances that are gone |
+//! | `statehouse_mail`, `statehouse_instance` | unlogged. Each minute, the leader removes the messages that nobody has read, and the instances that have been gone for a minute |
 //!
 //! These are the live rows. No transaction stays open, so autovacuum reuses the space of the others, unless another client holds an old
 //! snapshot. The tables then grow by all that is written. A restore does not check for room.

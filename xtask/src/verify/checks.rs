@@ -251,7 +251,7 @@ pub(super) fn commands() -> Result<Check> {
 }
 
 pub(super) fn postgres() -> Result<Check> {
-    let command = tests(DEBUG, "--test postgres", &format!("{FAULTS}::"))?;
+    let command = tests(DEBUG, "--test postgres", &format!("{FAULTS}:: stops::"))?;
     Ok(Check::new("postgres", Unit::Seed, 2, [command]))
 }
 
@@ -275,7 +275,7 @@ pub(super) fn postgres_cases() -> Result<Check> {
         tests(DEBUG, "--test postgres", "fence:: going_back::"),
         tests(DEBUG, "--test postgres", "repair::"),
         tests(DEBUG, "--test postgres", "halts:: copies:: old_primary::"),
-        tests(DEBUG, "--test postgres", "operations::"),
+        tests(DEBUG, "--test postgres", "operations:: stops::"),
     ];
     let commands: Vec<_> = commands.into_iter().collect::<Result<_>>()?;
     Ok(Check::new("postgres cases", Unit::Once, 0, commands))

@@ -410,8 +410,9 @@ pub(crate) const HEARTBEAT: &str = concat!(
 
 pub(crate) const LAST_HEARTBEAT: &str = "select seen_at from @.statehouse_instance where id = $1";
 
+/// Ends the lease for good. A heartbeat on another connection may arrive later, and would insert a deleted row again.
 pub(crate) const LEAVE: &str = concat!(
-    "delete from @.statehouse_instance where id = $1 and ",
+    "update @.statehouse_instance set lease_ms = 0 where id = $1 and ",
     no_flush!()
 );
 
@@ -459,12 +460,13 @@ pub(crate) const RETRACT: &str = concat!(
     " returning call"
 );
 
-/// Removes the instances that are gone, and the messages that nobody will read. It skips rows that a frozen instance has locked.
+/// Removes the instances that are gone, and the messages that nobody will read, once they are `$1` milliseconds old. It skips rows that a
+/// frozen instance has locked.
 pub(crate) const SWEEP: &str = concat!(
     "with gone as (delete from @.statehouse_instance where id in (
         select id from @.statehouse_instance other where ",
     lease_left!("other"),
-    " < 0 for update skip locked) and ",
+    " < -$1 for update skip locked) and ",
     no_flush!(),
     "), readers as (delete from @.statehouse_reader where instance in (
         select instance from @.statehouse_reader where instance not in (select id from @.statehouse_instance) for update skip locked))

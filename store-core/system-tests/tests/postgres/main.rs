@@ -23,4 +23,5 @@ mod setup;
 #[path = "../../../../proposer/postgres/tests/conformance/site.rs"]
 mod site;
 mod slow_limits;
+mod stops;
 mod support;

@@ -91,7 +91,8 @@ fn ten_instances_take_commands_and_agree() {
 
     drop((runtime, all));
     stores.iter().for_each(Ledger::close);
-    assert_eq!(site.number("select count(*) from statehouse_instance"), 0);
+    let leases = "select count(*) from statehouse_instance where lease_ms > 0";
+    assert_eq!(site.number(leases), 0);
 }
 
 #[test]

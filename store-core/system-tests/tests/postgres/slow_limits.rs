@@ -13,6 +13,8 @@ fn the_leader_removes_only_unread_messages_and_instances_that_are_gone() {
     write(&leader, "a");
     site.sql(
         "insert into statehouse_instance
+            select 9, 'just closed', formats, reads, is_able, lag, 0, joined_at, now() + interval '30 seconds' from statehouse_instance limit 1;
+        insert into statehouse_instance
             select 7, 'gone', formats, reads, is_able, lag, lease_ms, joined_at, now() - interval '1 hour' from statehouse_instance limit 1;
         insert into statehouse_mail values
             (7, now() - interval '1 hour', 8, 1, 0, 1, 'old'), (7, now() + interval '50 seconds', 8, 2, 0, 1, 'new')",
@@ -21,7 +23,7 @@ fn the_leader_removes_only_unread_messages_and_instances_that_are_gone() {
         (site.number("select count(*) from statehouse_instance where id = 7") == 0).then_some(())
     });
     assert_eq!(site.sql("select call from statehouse_mail"), "2");
-    assert_eq!(site.number("select count(*) from statehouse_instance"), 2);
+    assert_eq!(site.number("select count(*) from statehouse_instance"), 3);
     assert_eq!(latest(&follower), ["a"]);
 }
 

@@ -133,6 +133,7 @@ pub(super) const BUGS: &[Edit] = &[
     in_code!("copy: the original goes on", "servers.rs", "&& !there.is_copy()" => "&& !BUG && !there.is_copy()"),
     in_code!("copy: the original may have newer writes", "driver/resume.rs", "if there.last.version > version" => "if !BUG && there.last.version > version"),
     in_code!("copy: a start takes the first host", "driver.rs", "if shared.dialer.has_choice().await" => "if !BUG && shared.dialer.has_choice().await"),
+    in_sql!("stop: a late heartbeat lists the instance again", "update @.statehouse_instance set lease_ms = 0" => "delete from @.statehouse_instance"),
     in_sql!("read: its write waits for no standby", "create table @.statehouse_reader" => "create unlogged table @.statehouse_reader"),
     in_code!("read: a cancelled wait counts as a commit", "driver.rs", "if connection.take_warning()" => "if !BUG && connection.take_warning()"),
     Edit {

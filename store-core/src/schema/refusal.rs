@@ -116,7 +116,7 @@ impl fmt::Display for Refusal {
         if let more @ 1.. = self.fields.len().saturating_sub(EXPLAINED_MAX) {
             write!(f, "\n- and {more} more")?;
         }
-        f.write_str("\nThe previous release still reads this data.")?;
+        f.write_str("\nThe previous release still reads this data, until the first write in a higher format.")?;
         if let Some(fields) = self.setting() {
             write!(
                 f,

@@ -71,6 +71,8 @@ fn a_reverted_build_starts_with_the_setting_of_its_refusal_and_loses_nothing() {
             let text = refusal(open_with::<first::Program>(dir, options));
             let setting = "STATEHOUSE_KEEP_FIELDS='job.note,job.priority'";
             assert!(text.contains(setting), "{text}");
+            let way_back = "still reads this data, until the first write in a higher format";
+            assert!(text.contains(way_back), "{text}");
         }
         let options = keeping("job.note,job.priority");
         let reverted = open_with::<first::Program>(dir, options.clone()).unwrap();

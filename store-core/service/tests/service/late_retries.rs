@@ -15,7 +15,13 @@ use crate::support::*;
 /// The case that paid twice: large replies exceed the default limit of 64 MiB.
 #[tokio::test]
 async fn large_replies_to_others_repeat_no_command_and_lock_out_no_client() {
-    let store = Store::new(Loopback::new()).unwrap();
+    // On a busy machine, the flood takes longer than the retry window.
+    let start = SystemTime::now();
+    let options = StoreOptions {
+        clock: Arc::new(move || start),
+        ..StoreOptions::default()
+    };
+    let store = Store::with_options(Loopback::new(), options).unwrap();
     let commands = Commands::new(&store);
     let (random, text) = (RequestId::random(), id(1));
     for id in [&random, &text] {

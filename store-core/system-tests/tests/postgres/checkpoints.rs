@@ -153,10 +153,9 @@ fn an_entry_that_its_leader_has_not_finished_is_dropped_by_all() {
     site.sql("alter table statehouse_log add constraint obstacle check (part < 2)");
     let error = leader.restore(&*large_backup(6)).unwrap_err();
     assert!(error.to_string().contains("obstacle"), "{error}");
-    assert_eq!(
-        site.sql("select part, is_last from statehouse_log order by seq desc limit 1"),
-        "1|f"
-    );
+    // The next term may have begun already, with an empty row.
+    let parts = "select part, is_last from statehouse_log where seq in (1, 2) order by seq";
+    assert_eq!(site.sql(parts), "0|f\n1|f");
     until("a write", || {
         [&leader, &follower]
             .iter()

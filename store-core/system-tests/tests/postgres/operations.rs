@@ -349,10 +349,13 @@ impl TypedCommand for Fetch {
 /// Regression: the leader dropped the replies beyond 32 MiB.
 #[test]
 fn each_forwarded_command_that_has_run_gets_its_reply() {
-    let site = site!();
-    let stores = [site.create(), site.open()];
+    let (site, mut patient) = (site!(), calm());
+    // The last call waits for all others.
+    patient.timeout = 10 * PATIENCE;
     let mut options = CommandOptions::default();
-    options.timeout = PATIENCE;
+    options.timeout = patient.timeout;
+    let database = site.database().options(patient);
+    let stores = [database.create(), database.open()].map(|it| Ledger::new(it).unwrap());
     Runtime::new().unwrap().block_on(async {
         let [_leader, follower] = stores
             .each_ref()

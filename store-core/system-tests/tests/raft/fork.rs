@@ -166,6 +166,13 @@ fn a_member_that_was_opened_before_the_fork_does_not_start() {
         lone_member(storage("member")).bootstrap().unwrap(),
         storage("storage"),
     ));
+    // The parent's own threads write nothing else.
+    for name in ["member", "storage"] {
+        let note = dir.path().join(name).join("log-end");
+        until("the note of the log's end", || {
+            (note.metadata().unwrap().len() > 0).then_some(())
+        });
+    }
     let before = contents(dir.path());
     assert!(in_child(|| {
         let (raft, storage) = logs.take().unwrap();

@@ -1,5 +1,6 @@
 //! The suite for a log with several replicas. An election may happen at any time, so each check repeats a step that one has spoilt.
 
+use std::fmt;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, mpsc};
 use std::task::{Context, Poll, Waker};
@@ -10,8 +11,8 @@ use crate::sync::lock;
 use crate::testing::recorder::PATIENCE;
 use crate::testing::{Blob, End, Recorder};
 use crate::{
-    AbortReason, Cluster, ClusterFuture, Confirmation, ForwardError, Handler, Proposer, Quorum,
-    Replica, Term,
+    AbortReason, Cluster, ClusterFuture, Confirmation, ForwardError, Handler, Instances, Proposer,
+    Quorum, Replica, Term,
 };
 
 const COUNT: usize = 3;
@@ -64,7 +65,7 @@ struct Trio<R: Replicas> {
     replicas: R,
 }
 
-fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+fn until<T>(what: impl fmt::Display, mut attempt: impl FnMut() -> Option<T>) -> T {
     let began = Instant::now();
     loop {
         if let Some(result) = attempt() {
@@ -140,13 +141,30 @@ impl<R: Replicas> Trio<R> {
         self.all[at].1.payloads().contains(&Blob::new(seed, 40))
     }
 
+    /// Returns a line about each replica.
+    fn describe(&self) -> String {
+        let line = |at: usize| {
+            let (recorder, instances) = (&self.all[at].1, self.cluster(at).as_instances());
+            format!(
+                "\nreplica {at}: version {}, {} payloads, leads {:?}, ended {:?}, problems {:?}",
+                recorder.log_position().version,
+                recorder.payloads().len(),
+                recorder.leading(),
+                recorder.ended(),
+                instances.map_or_default(Instances::problems),
+            )
+        };
+        (0..COUNT).map(line).collect()
+    }
+
     fn await_agreement(&self) {
         let first = &self.all[0].1;
         let agrees = |other: &Recorder| {
             other.log_position().version == first.log_position().version
                 && other.payloads() == first.payloads()
         };
-        until("equal states", || {
+        let what = fmt::from_fn(|f| write!(f, "equal states:{}", self.describe()));
+        until(what, || {
             self.all.iter().all(|(_, it)| agrees(it)).then_some(())
         });
     }

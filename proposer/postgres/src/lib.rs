@@ -70,7 +70,8 @@
 //! 4. **No fault of the network or the server is reported as damage,** or lets an instance write a new format while an old release runs.
 //!
 //! After a failed login, an instance waits for up to a second. If the server has refused it, the pause grows to three seconds. While a
-//! login hangs, the instance looks the hosts up and tries again each second.
+//! login hangs, the instance looks the hosts up and tries again each second. So give `pgbouncer` the role's SCRAM secret. It may hash a
+//! plain password at each login, and can then fall behind these attempts if it lacks processor time.
 //!
 //! # Failures
 //!

@@ -243,17 +243,21 @@ impl PostgresServer {
         self.run("pg_ctl", &["promote"]);
     }
 
-    /// Starts pgbouncer in transaction mode, for a role with its password, with a pool of this size. Without the program, it reports a [`skip`].
+    /// Starts pgbouncer in transaction mode, for a role that has a password, with a pool of this size. Without the program, it reports a [`skip`].
     #[must_use]
     #[track_caller]
-    pub fn pooler(&self, role: &str, password: &str, size: usize) -> Option<Pooler> {
+    pub fn pooler(&self, role: &str, size: usize) -> Option<Pooler> {
         let Some(program) = find("pgbouncer", ["/usr/sbin".into()]) else {
             skip(Need::PGBOUNCER);
             return None;
         };
         let (port, server) = (free_port(), self.port);
         let [users, settings] = ["users", "ini"].map(|kind| format!("pooler-{port}.{kind}"));
-        self.write(&users, &format!("\"{role}\" \"{password}\"\n"));
+        // It would hash a plain password at each login. On a busy machine, its one thread then falls behind the retries for good.
+        let secret = self.sql(&format!(
+            "select rolpassword from pg_authid where rolname = '{role}'"
+        ));
+        self.write(&users, &format!("\"{role}\" \"{secret}\"\n"));
         let text = format!(
             "[databases]\n* = host=127.0.0.1 port={server}\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n\
              auth_type = scram-sha-256\nauth_file = {users}\npool_mode = transaction\ndefault_pool_size = {size}\nserver_round_robin = 1\n\

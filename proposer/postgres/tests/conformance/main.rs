@@ -10,7 +10,7 @@ use proposer::{CompactionLimit, Key};
 use proposer_postgres::{Database, Postgres};
 use proposer_testing::{Flow, Proxy};
 
-use crate::site::{PASSWORD, Site, calm, hasty, site};
+use crate::site::{Site, calm, hasty, site};
 
 /// Returns a function that creates the tables, and opens them from then on.
 fn reopening(database: Database) -> impl Fn() -> Postgres {
@@ -89,7 +89,7 @@ fn three_instances_keep_the_contract() {
 #[test]
 fn three_instances_keep_the_contract_behind_a_pooler() {
     let site = site!();
-    let Some(pooler) = site.server.pooler(&site.name, PASSWORD, 3) else {
+    let Some(pooler) = site.server.pooler(&site.name, 3) else {
         return;
     };
     for parameters in ["?pgbouncer=true", ""] {

@@ -232,7 +232,7 @@ fn without_a_mode_a_remote_server_gets_no_password_unless_its_certificate_is_rig
 #[test]
 fn writes_go_on_behind_a_pooler_that_the_url_does_not_declare() {
     let site = site!();
-    let Some(pooler) = site.server.pooler(&site.name, PASSWORD, 3) else {
+    let Some(pooler) = site.server.pooler(&site.name, 3) else {
         return;
     };
     let database = site.database_at(&site.url_at(pooler.port));

@@ -14,8 +14,7 @@ use tokio::runtime::Runtime;
 use crate::ledger::{Append, Ledger, Tables, Written, add_line, texts, try_write, write};
 use crate::service::get;
 use crate::support::{
-    PASSWORD, PATIENCE, STANDBYS, await_lead, await_problem, calm, hasty, latest, problems, site,
-    until,
+    PATIENCE, STANDBYS, await_lead, await_problem, calm, hasty, latest, problems, site, until,
 };
 
 /// After this time, a leader doubts its connection.
@@ -129,7 +128,7 @@ fn a_read_notices_by_itself_that_its_server_is_read_only() {
 #[test]
 fn all_instances_follow_a_switchover_behind_a_paused_pooler() {
     let site = site!(own_server);
-    let Some(pooler) = site.server.pooler(&site.name, PASSWORD, 3) else {
+    let Some(pooler) = site.server.pooler(&site.name, 3) else {
         return;
     };
     let standby = site.synchronous_standby();

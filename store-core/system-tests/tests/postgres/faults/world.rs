@@ -17,7 +17,7 @@ use super::history::History;
 use super::instance::{Request, Setup};
 use super::machine::Machine;
 use crate::ledger::Ledger;
-use crate::support::{PASSWORD, STANDBYS, Site, rescued_texts, until};
+use crate::support::{STANDBYS, Site, rescued_texts, until};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Fault {
@@ -80,7 +80,7 @@ pub(super) struct World<'a> {
 
 /// Stalled commits must not take the whole pool.
 pub(super) fn pooler_of(site: &Site) -> Option<Pooler> {
-    site.server.pooler(&site.name, PASSWORD, 60)
+    site.server.pooler(&site.name, 60)
 }
 
 impl World<'_> {

@@ -16,9 +16,10 @@ pub(crate) const PROGRAMS: [&str; 11] = [
 ];
 
 /// Modules of the programs whose other tests mostly wait for timeouts.
-pub(crate) const MODULES: [(&str, &str); 7] = [
+pub(crate) const MODULES: [(&str, &str); 8] = [
     ("client", "faults"),
     ("postgres", "faults"),
+    ("postgres", "stops"),
     ("raft", "damage"),
     ("raft", "disk_use"),
     ("raft", "power_loss"),

@@ -251,7 +251,7 @@ pub(super) fn commands() -> Result<Check> {
 }
 
 pub(super) fn postgres() -> Result<Check> {
-    let command = tests(DEBUG, "--test postgres", &format!("{FAULTS}:: stops::"))?;
+    let command = tests(DEBUG, "--test postgres", &format!("{FAULTS}::"))?;
     Ok(Check::new("postgres", Unit::Seed, 2, [command]))
 }
 

@@ -78,7 +78,8 @@ pub trait Cluster: Quorum + Send + Sync {
 
     /// Returns what the other members have said about their programs. A store asks under its writer lock, so this must not wait.
     ///
-    /// Leave out a member that has said nothing and cannot be reached. The default names none, so nothing protects an earlier release.
+    /// Leave out a member that has said nothing and cannot be reached. While members may run that this one does not know yet, as after an
+    /// outage, add `MemberProgram::default()`. Without this method, nothing protects an earlier release.
     fn other_programs(&self) -> Vec<MemberProgram> {
         Vec::new()
     }

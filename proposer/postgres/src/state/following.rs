@@ -171,9 +171,8 @@ impl State {
             }
             Step::CaughtUp(round, head) => self.end_round(round, head, applied, now, effects),
             Step::Listing(head) => {
-                let may_lead = self
-                    .roster
-                    .may_lead(head.leader == 0 && head.is_in_place, now);
+                self.roster.is_orderly = head.leader == 0 && head.is_in_place;
+                let may_lead = self.roster.may_lead(now);
                 (may_lead && self.is_vacant(&head, now)).then(|| self.elect(head, 0, now))
             }
             Step::Electing(..) => unreachable!("the driver reports the result of an election"),

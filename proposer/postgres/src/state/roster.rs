@@ -24,6 +24,8 @@ pub(super) struct Roster {
     /// When the heartbeat was sent that has listed them.
     listed_at: Instant,
     is_settled: bool,
+    /// Whether this instance has last stood for a leader that had given up, and has seen no outage since.
+    pub(super) is_orderly: bool,
     /// The newest term that a statement has seen, and its leader or zero.
     pub(super) term: i64,
     pub(super) leader: i64,
@@ -52,6 +54,7 @@ impl Roster {
             replica: WeakReplica::default(),
             listed_at: now,
             is_settled: false,
+            is_orderly: false,
             term: 0,
             leader: 0,
             leader_formats: Vec::new(),
@@ -97,6 +100,7 @@ impl Roster {
         self.own.said.reads = read.map(|it| it.id).collect();
         self.own.lag = listing.own_lag;
         self.own.lease_end = sent + self.lease;
+        self.is_orderly &= listing.is_in_place && sent < self.listed_at + self.lease / 2;
         self.listed_at = sent;
         self.is_settled = listing.is_settled;
         self.leader_formats = listing.leader_formats;
@@ -176,6 +180,7 @@ impl Roster {
         self.running_others(now).any(|it| self.is_spared(it)) && self.has_successor(now)
     }
 
+    /// After an outage, a program without a build stands for the instances that are not back yet.
     pub(super) fn programs(&self, now: Instant) -> Vec<MemberProgram> {
         let program = |other: &Instance| {
             let mut program = MemberProgram::default();
@@ -184,14 +189,14 @@ impl Roster {
                 (other.said.formats.as_slice().into(), now < other.lease_end);
             program
         };
-        self.others.iter().map(program).collect()
+        let unknown = (!self.is_settled && !self.is_orderly).then(MemberProgram::default);
+        self.others.iter().map(program).chain(unknown).collect()
     }
 
     /// Whether this instance may stand for an election. After an outage, the first instance that is back does not know all others yet.
-    pub(super) fn may_lead(&self, has_leader_given_up: bool, now: Instant) -> bool {
+    pub(super) fn may_lead(&self, now: Instant) -> bool {
         let own = &self.own.said;
-        let knows_all =
-            has_leader_given_up || self.is_settled || own.formats == self.leader_formats;
+        let knows_all = self.is_orderly || self.is_settled || own.formats == self.leader_formats;
         knows_all && self.victim_of(own, now).is_none()
     }
 

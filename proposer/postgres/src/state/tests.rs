@@ -2,6 +2,7 @@
 
 mod doubt;
 mod polling;
+mod programs;
 mod proof;
 mod repair;
 
@@ -32,6 +33,7 @@ struct Script {
     rows: Vec<Cursor>,
     applied: LogPosition,
     is_other_able: bool,
+    is_settled: bool,
     other_lag: i64,
     proposed: u64,
 }
@@ -69,6 +71,7 @@ impl Script {
             rows: vec![Cursor::default()],
             applied: LogPosition::default(),
             is_other_able: true,
+            is_settled: true,
             other_lag: 0,
             proposed: 0,
         }
@@ -174,7 +177,7 @@ impl Script {
             term: self.head.0,
             leader: self.head.1,
             is_in_place: self.standby_rows.is_none(),
-            is_settled: true,
+            is_settled: self.is_settled,
             is_at_end: self.standby_rows.is_none(),
             others: vec![other],
             ..Listing::default()

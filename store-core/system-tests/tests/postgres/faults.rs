@@ -3,7 +3,8 @@
 //! A seed chooses the order of the faults, their victims and their lengths. The timing of the processes differs in each run. Of eight
 //! seeds, two have the repair off, two have a pooler that the URL declares, and two have one that it does not.
 //!
-//! If `PREVIOUS_INSTANCE` names this test program of the previous release, one of the processes runs that.
+//! If `PREVIOUS_INSTANCE` names this test program of the previous release, one of the processes runs that. No fault then
+//! takes only that process away, because the others would begin the list of builds, which locks it out.
 
 mod history;
 mod instance;
@@ -84,11 +85,18 @@ fn run(site: Site, seed: u64) {
     if previous.is_none() {
         faults.extend(LOSSES);
         faults.extend([Fault::LaggingStandby; 3].iter().filter(|_| repairs));
+    } else {
+        faults.retain(|it| !matches!(it, Fault::ConnectionLimit));
     }
     // A pooler keeps its connections to the server, and has its own messages for a refused one.
     faults.retain(|it| !(is_pooled && matches!(it, Fault::CutOver | Fault::ConnectionLimit)));
-    let machines =
-        &[(); 3].map(|()| Machine::new(&site, setup.clone(), port, is_declared, previous.take()));
+    let machines = &[(); 3].map(|()| {
+        let machine = Machine::new(&site, setup.clone(), port, is_declared, previous.take());
+        if machine.previous.is_some() {
+            until("the previous release", || machine.problems());
+        }
+        machine
+    });
     share_one_name(&site, machines);
     let (history, has_ended) = (&History::default(), &AtomicBool::new(false));
     let mut world = World {

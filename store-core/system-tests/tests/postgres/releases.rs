@@ -1,4 +1,4 @@
-//! A rolling upgrade that raises the format of a table.
+//! Rolling upgrades: one that raises the format of a table, and the one from release 0.2.
 
 use std::sync::Arc;
 
@@ -6,8 +6,8 @@ use proposer::DatabaseProblem::Incompatible;
 use statehouse::prelude::*;
 use statehouse::store::StoreOptions;
 
-use crate::ledger::{Ledger, write};
-use crate::support::{assert_refused, await_lead, hasty, latest, site, until};
+use crate::ledger::{Ledger, Written, try_write, write};
+use crate::support::{Site, assert_refused, await_lead, hasty, latest, site, until};
 
 mod next {
     use serde::{Deserialize, Serialize};
@@ -144,4 +144,36 @@ fn a_canary_that_leads_lets_the_previous_release_return() {
     await_lead(&old);
     write(&old, "back");
     assert_eq!(canary.view_latest().wait().unwrap().len::<next::Line>(), 2);
+}
+
+fn has_list_of_builds(site: &Site) -> bool {
+    site.number(
+        "select count(*) from statehouse_log where position('statehouse_builds' in data) > 0",
+    ) > 0
+}
+
+/// A crash empties the table of instances. The first one that was back began the list, which stopped each instance of release 0.2.14.
+#[test]
+fn the_list_of_builds_does_not_begin_while_release_0_2_reconnects() {
+    let site = site!(own_server);
+    let store = site.create();
+    // That release reports no build.
+    site.sql(
+        "insert into statehouse_instance
+            select 7, 'old', formats, '{}', false, 0, 3600000, now(), now() from statehouse_instance",
+    );
+    until("a heartbeat", || {
+        (store.cluster().unwrap().stats().members.len() == 2).then_some(())
+    });
+    write(&store, "before");
+    site.server.crash();
+    site.server.resume();
+    until("a write", || {
+        matches!(try_write(&store, "after"), Written::At(_)).then_some(())
+    });
+    assert!(!has_list_of_builds(&site));
+
+    let new = site.another();
+    write(&new.create(), "a new service does not wait");
+    assert!(has_list_of_builds(&new));
 }

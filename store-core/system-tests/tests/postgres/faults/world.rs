@@ -146,7 +146,9 @@ impl World<'_> {
     }
 
     pub(super) fn inject(&mut self, fault: Fault) {
-        let victim = &self.machines[(self.leader() + usize::from(self.random.one_in(4))) % 3];
+        let at = (self.leader() + usize::from(self.random.one_in(4))) % 3;
+        let is_spared = self.machines[at].previous.is_some();
+        let victim = &self.machines[(at + usize::from(is_spared)) % 3];
         match fault {
             Fault::Kill | Fault::Close => {
                 victim.stop(matches!(fault, Fault::Kill));

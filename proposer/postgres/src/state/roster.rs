@@ -1,6 +1,7 @@
 //! The instances that run, who leads, and who may. It times elections, informs operators, and lets a store spare an earlier release.
 //! The order and the durability of commits do not depend on it.
 
+use std::mem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -19,6 +20,8 @@ struct Instance {
 pub(super) struct Roster {
     own: Instance,
     others: Vec<Instance>,
+    /// The instances that have left the list while it may be incomplete. They may only be reconnecting.
+    absent: Vec<Instance>,
     lease: Duration,
     replica: WeakReplica,
     /// When the heartbeat was sent that has listed them.
@@ -50,6 +53,7 @@ impl Roster {
                 lease_end: now,
             },
             others: Vec::new(),
+            absent: Vec::new(),
             lease: options.lease,
             replica: WeakReplica::default(),
             listed_at: now,
@@ -92,7 +96,7 @@ impl Roster {
             lag: it.lag,
             lease_end: now + it.lease_left,
         });
-        self.others = others.collect();
+        let former = mem::replace(&mut self.others, others.collect());
         let is_read = |it: &&Heartbeat| {
             it.formats != self.own.said.formats && self.replica.check_formats(&it.formats).is_ok()
         };
@@ -100,10 +104,26 @@ impl Roster {
         self.own.said.reads = read.map(|it| it.id).collect();
         self.own.lag = listing.own_lag;
         self.own.lease_end = sent + self.lease;
-        self.is_orderly &= listing.is_in_place && sent < self.listed_at + self.lease / 2;
+        // The same gap in the heartbeats of another instance may have ended its lease.
+        let has_gap = self.listed_at + self.lease / 2 <= sent;
+        if has_gap || !listing.is_in_place {
+            self.is_orderly = false;
+        }
         self.listed_at = sent;
         self.is_settled = listing.is_settled;
         self.leader_formats = listing.leader_formats;
+        if self.is_complete() {
+            self.absent.clear();
+        } else {
+            let is_listed = |id| self.others.iter().any(|it| it.said.id == id);
+            self.absent.extend(former);
+            self.absent.retain(|it| !is_listed(it.said.id));
+        }
+    }
+
+    /// Whether each instance that runs has had the time to report. After an outage, the first instance that is back knows no others.
+    const fn is_complete(&self) -> bool {
+        self.is_settled || self.is_orderly
     }
 
     /// Returns whether that is news.
@@ -180,23 +200,30 @@ impl Roster {
         self.running_others(now).any(|it| self.is_spared(it)) && self.has_successor(now)
     }
 
-    /// After an outage, a program without a build stands for the instances that are not back yet.
+    /// While the list may be incomplete, the absent instances count as running, and a program without a build stands for all others.
     pub(super) fn programs(&self, now: Instant) -> Vec<MemberProgram> {
-        let program = |other: &Instance| {
+        let program = |Heartbeat {
+                           id, build, formats, ..
+                       }: &Heartbeat,
+                       is_running| {
             let mut program = MemberProgram::default();
-            (program.id, program.build) = (other.said.id.cast_unsigned(), other.said.build);
-            (program.formats, program.is_running) =
-                (other.said.formats.as_slice().into(), now < other.lease_end);
+            (program.id, program.build) = (id.cast_unsigned(), *build);
+            (program.formats, program.is_running) = (formats.as_slice().into(), is_running);
             program
         };
-        let unknown = (!self.is_settled && !self.is_orderly).then(MemberProgram::default);
-        self.others.iter().map(program).chain(unknown).collect()
+        let listed = self.others.iter();
+        let mut programs = Vec::from_iter(listed.map(|it| program(&it.said, now < it.lease_end)));
+        if !self.is_complete() {
+            programs.extend(self.absent.iter().map(|it| program(&it.said, true)));
+            programs.push(MemberProgram::default());
+        }
+        programs
     }
 
-    /// Whether this instance may stand for an election. After an outage, the first instance that is back does not know all others yet.
+    /// Whether this instance may stand for an election.
     pub(super) fn may_lead(&self, now: Instant) -> bool {
         let own = &self.own.said;
-        let knows_all = self.is_orderly || self.is_settled || own.formats == self.leader_formats;
+        let knows_all = self.is_complete() || own.formats == self.leader_formats;
         knows_all && self.victim_of(own, now).is_none()
     }
 

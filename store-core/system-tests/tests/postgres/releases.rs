@@ -1,10 +1,12 @@
-//! Rolling upgrades: one that raises the format of a table, and the one from release 0.2.
+//! Rolling upgrades, to a higher format of a table and from release 0.2.
 
+use std::assert_matches;
 use std::sync::Arc;
 
+use proposer::AbortReason;
 use proposer::DatabaseProblem::Incompatible;
 use statehouse::prelude::*;
-use statehouse::store::StoreOptions;
+use statehouse::store::{StoreOptions, TransactionError};
 
 use crate::ledger::{Ledger, Written, try_write, write};
 use crate::support::{Site, assert_refused, await_lead, hasty, latest, site, until};
@@ -152,7 +154,7 @@ fn has_list_of_builds(site: &Site) -> bool {
     ) > 0
 }
 
-/// A crash empties the table of instances. The first one that was back began the list, which stopped each instance of release 0.2.14.
+/// A crash empties the table of instances. The first instance that was back began the list, which stopped each instance of release 0.2.14.
 #[test]
 fn the_list_of_builds_does_not_begin_while_release_0_2_reconnects() {
     let site = site!(own_server);
@@ -176,4 +178,33 @@ fn the_list_of_builds_does_not_begin_while_release_0_2_reconnects() {
     let new = site.another();
     write(&new.create(), "a new service does not wait");
     assert!(has_list_of_builds(&new));
+}
+
+/// The leader keeps its term, because the old instance cannot take over. After a crash, it had forgotten that instance.
+#[test]
+fn a_crash_does_not_end_the_refusal_of_a_first_write() {
+    let site = site!(own_server);
+    let old = site.create();
+    write(&old, "abc");
+    site.sql("create table old as select formats from statehouse_instance");
+    drop(old);
+    let new = Upgraded::new(site.database().open()).unwrap();
+    let term = await_lead(&new);
+    site.sql("insert into statehouse_instance select 7, 'old', formats, '{}', false, 0, 3600000, now(), now() from old");
+    until("a heartbeat", || {
+        (new.cluster().unwrap().stats().members.len() == 2).then_some(())
+    });
+    site.server.crash();
+    site.server.resume();
+    until("the next term", || {
+        new.leading_term().filter(|it| *it > term)
+    });
+    let refused = new.update(|tx| tx.modify::<next::Line>(&0, |line| line.len += 1));
+    assert_matches!(
+        refused,
+        Err(TransactionError::Aborted(AbortReason::FirstWrite {
+            member: Some(7),
+            ..
+        }))
+    );
 }

@@ -202,13 +202,10 @@ impl Roster {
 
     /// While the list may be incomplete, the absent instances count as running, and a program without a build stands for all others.
     pub(super) fn programs(&self, now: Instant) -> Vec<MemberProgram> {
-        let program = |Heartbeat {
-                           id, build, formats, ..
-                       }: &Heartbeat,
-                       is_running| {
+        let program = |said: &Heartbeat, is_running| {
             let mut program = MemberProgram::default();
-            (program.id, program.build) = (id.cast_unsigned(), *build);
-            (program.formats, program.is_running) = (formats.as_slice().into(), is_running);
+            (program.id, program.build) = (said.id.cast_unsigned(), said.build);
+            (program.formats, program.is_running) = (said.formats.as_slice().into(), is_running);
             program
         };
         let listed = self.others.iter();

@@ -92,7 +92,7 @@
 //! A member decodes what it receives with `Replica::decode` before it stores it. During an upgrade, members exchange `Replica::formats`,
 //! and `Replica::check_formats` tells whether a candidate writes payloads that this member can read. Also exchange `Replica::build`, and
 //! return both from `Cluster::other_programs`. The store then refuses a first write that would stop a running member, and
-//! `Replica::has_unwritten_formats_for` says that this member should lead instead.
+//! `Replica::has_unwritten_formats_for` says that this member should lead instead. So does `Replica::refuses_more_than` for a canary.
 //!
 //! If a replica can be behind after its start, call `Replica::begin_catch_up` and `Replica::end_catch_up`. Otherwise it stops at a
 //! duplicate that was repaired before its program added a unique index.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::{fmt, io};
 
+use crate::cluster::MemberProgram;
 use crate::{
     AbortReason, Change, DecodeError, Epoch, Incarnation, NewerFormat, Outcome, Payload, Peer,
     Proposal, ProposalId, Term, Version,
@@ -103,6 +104,14 @@ pub trait Replica: Send + Sync {
     /// The replica refuses such writes while that member runs, so a log should let that member lead. It may be called at any time.
     fn has_unwritten_formats_for(&self, formats: &[u8]) -> bool {
         let _ = formats;
+        false
+    }
+
+    /// Whether this replica refuses writes that another member would make, as a canary does.
+    ///
+    /// A log should then let that member lead. It may be called at any time.
+    fn refuses_more_than(&self, other: &MemberProgram) -> bool {
+        let _ = other;
         false
     }
 

@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
+use crate::cluster::MemberProgram;
 use crate::faulty::Plan;
 use crate::kit::{CallGuard, CallingThread};
 use crate::sync::lock;
@@ -224,6 +225,10 @@ impl Replica for Link {
 
     fn has_unwritten_formats_for(&self, formats: &[u8]) -> bool {
         self.replica().has_unwritten_formats_for(formats)
+    }
+
+    fn refuses_more_than(&self, other: &MemberProgram) -> bool {
+        self.replica().refuses_more_than(other)
     }
 
     fn check_formats(&self, formats: &[u8]) -> Result<(), DecodeError> {

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
+use crate::cluster::MemberProgram;
 use crate::{AbortReason, DecodeError, Payload, Replica};
 
 /// A weak reference to the replica of a log. The default is not connected yet.
@@ -39,6 +40,12 @@ impl WeakReplica {
     pub fn has_unwritten_formats_for(&self, formats: &[u8]) -> bool {
         self.upgrade()
             .is_some_and(|it| it.has_unwritten_formats_for(formats))
+    }
+
+    /// Calls [`Replica::refuses_more_than`]. Returns false if there is no replica.
+    #[must_use]
+    pub fn refuses_more_than(&self, other: &MemberProgram) -> bool {
+        self.upgrade().is_some_and(|it| it.refuses_more_than(other))
     }
 
     fn upgrade(&self) -> Option<Arc<dyn Replica>> {

@@ -167,7 +167,7 @@ pub(crate) fn run<S: Schema>(
                 let files = Files::open(source, key)?;
                 let source = files.read(at.map(Version::new), &progress)?;
                 drop(files);
-                export::run(&source, &tables, only, out, &progress)
+                export::run(&source, &tables, only, &options.kept_fields, out, &progress)
             };
             match output.as_deref().filter(|file| !input::is_stdin(file)) {
                 Some(file) => export::to_file(file, &write),

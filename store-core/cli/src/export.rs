@@ -26,6 +26,7 @@ pub(crate) fn run<S: Schema>(
     Source { state, origin }: &Source<S>,
     tables: &[Table<S>],
     only: Option<&Table<S>>,
+    kept_fields: &[String],
     out: &mut dyn Write,
     progress: &Progress,
 ) -> Result {
@@ -46,7 +47,8 @@ pub(crate) fn run<S: Schema>(
                     },
                 )
             });
-        let header = Header::new(offline::position(state), listed.collect());
+        let builds = offline::exported_builds(state, kept_fields);
+        let header = Header::new(offline::position(state), listed.collect(), builds);
         writeln!(out, "{}", serde_json::to_string(&header)?)?;
     }
     let (mut sum, mut objects) = (0_u64, 0);

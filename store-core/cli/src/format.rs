@@ -9,7 +9,8 @@ use std::fmt::Write as _;
 use proposer::{Epoch, Incarnation, LogPosition, Term, Version};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use store_core::internal::offline::UnknownFields;
+use store_core::internal::offline::{self, UnknownFields};
+use store_core::{Schema, Snapshot};
 
 use crate::Result;
 
@@ -32,6 +33,9 @@ pub(crate) struct Header {
     term: String,
     incarnation: String,
     pub(crate) tables: BTreeMap<String, Listed>,
+    /// The list of builds in hexadecimal digits, so that an import guards the objects as their source did. Release 0.3 wrote none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    builds: Option<String>,
     /// The stored fields that an export of release 0.2 lacks.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) dropped: UnknownFields,
@@ -81,7 +85,11 @@ impl End {
 }
 
 impl Header {
-    pub(crate) fn new(at: LogPosition, tables: BTreeMap<String, Listed>) -> Self {
+    pub(crate) fn new(
+        at: LogPosition,
+        tables: BTreeMap<String, Listed>,
+        builds: Option<Vec<u8>>,
+    ) -> Self {
         let [version, epoch, term, incarnation] = [
             at.version.get(),
             at.epoch.get(),
@@ -96,8 +104,18 @@ impl Header {
             term,
             incarnation,
             tables,
+            builds: builds.map(hex::encode),
             dropped: UnknownFields::new(),
         }
+    }
+
+    /// Gives a state the list of builds.
+    pub(crate) fn guard<S: Schema>(&self, state: &Snapshot<S>) -> Result<Snapshot<S>> {
+        let is_edited = offline::position(state) != self.position()?;
+        let builds = self.builds.as_ref().map(hex::decode).transpose().ok();
+        let guarded =
+            builds.and_then(|it| offline::with_builds(state, it.as_deref(), is_edited).ok());
+        Ok(guarded.ok_or("line 1: the header has a wrong list of `builds`; do not edit it")?)
     }
 
     pub(crate) fn position(&self) -> Result<LogPosition> {

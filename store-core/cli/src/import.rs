@@ -128,7 +128,7 @@ fn build<S: Schema>(content: &Content, tables: &[Table<S>]) -> Result<Snapshot<S
             .get(&(ordinal, key.to_vec()))
             .map_or_else(String::new, |line| format!("line {line}: "))
     })?;
-    Ok(state)
+    content.header.guard(&state)
 }
 
 /// Creates a file that only its owner can read. It gets its name once it is complete and durable.

@@ -19,6 +19,7 @@ pub(crate) struct Declaration<'a> {
     pub(crate) visibility: &'a Visibility,
     pub(crate) name: &'a Ident,
     pub(crate) fields: &'a Punctuated<Field, Token![,]>,
+    pub(crate) attributes: &'a [Attribute],
     pub(crate) key: &'a Field,
     pub(crate) meta: &'a Field,
     /// Indexes of fields, in the order of their attributes; those of single fields come first.
@@ -97,6 +98,7 @@ impl<'a> Declaration<'a> {
             visibility: &input.vis,
             name: &input.ident,
             fields,
+            attributes: &input.attrs,
             key: mistakes.check(key_of(input, fields)).unwrap_or(&fields[0]),
             meta: mistakes.check(meta_of(input, fields)).unwrap_or(&fields[0]),
             indexes: Vec::new(),

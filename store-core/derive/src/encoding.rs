@@ -91,17 +91,56 @@ pub(crate) fn check_skipped(
 
 /// Returns the name of a field or variant, or the one that `#[serde(rename = "…")]` keeps for it.
 pub(crate) fn stored_name(name: &Ident, attributes: &[Attribute]) -> String {
-    let options = serde_options(attributes);
-    let renamed = options.iter().find_map(|option| match option {
-        Meta::NameValue(pair) if is(option, &["rename"]) => Some(&pair.value),
-        _ => None,
-    });
-    match renamed {
-        Some(Expr::Lit(ExprLit {
+    written_as(attributes, "rename").unwrap_or_else(|| name.unraw().to_string())
+}
+
+/// Returns the name that serde writes for a field of a struct with these attributes.
+pub(crate) fn written_name(container: &[Attribute], field: &Field) -> String {
+    let name = field
+        .ident
+        .as_ref()
+        .map_or_default(|it| it.unraw().to_string());
+    let with_first = |word: &str, case: fn(&char) -> char| {
+        let mut letters = word.chars();
+        let first = letters.next().as_ref().map(case);
+        first.into_iter().chain(letters).collect::<String>()
+    };
+    let pascal: String = name
+        .split('_')
+        .map(|word| with_first(word, char::to_ascii_uppercase))
+        .collect();
+    let by_rule = match written_as(container, "rename_all").as_deref() {
+        Some("UPPERCASE" | "SCREAMING_SNAKE_CASE") => name.to_ascii_uppercase(),
+        Some("kebab-case") => name.replace('_', "-"),
+        Some("SCREAMING-KEBAB-CASE") => name.to_ascii_uppercase().replace('_', "-"),
+        Some("PascalCase") => pascal,
+        Some("camelCase") => with_first(&pascal, char::to_ascii_lowercase),
+        _ => name,
+    };
+    written_as(&field.attrs, "rename").unwrap_or(by_rule)
+}
+
+/// Returns the text of `#[serde(OPTION = "…")]`, or of `#[serde(OPTION(serialize = "…"))]`.
+fn written_as(attributes: &[Attribute], option: &str) -> Option<String> {
+    let option = match serde_options(attributes)
+        .into_iter()
+        .find(|it| is(it, &[option]))?
+    {
+        Meta::List(list) => {
+            let directions = list.parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated);
+            directions
+                .ok()?
+                .into_iter()
+                .find(|it| is(it, &["serialize"]))?
+        }
+        both => both,
+    };
+    match &option.require_name_value().ok()?.value {
+        Expr::Lit(ExprLit {
             lit: Lit::Str(text),
             ..
-        })) => text.value(),
-        _ => name.unraw().to_string(),
+        }) => Some(text.value()),
+        _ => None,
     }
 }
 

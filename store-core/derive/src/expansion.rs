@@ -7,7 +7,7 @@ use syn::{Ident, Type};
 
 use crate::compound::Part;
 use crate::declaration::{Declaration, Index};
-use crate::encoding::stored_name;
+use crate::encoding::written_name;
 use crate::key_type::{self, KeyType, Shape};
 use crate::options::{Older, Options};
 use crate::reference::Reference;
@@ -43,7 +43,7 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let encoding = encoding(options);
     let older = options.format.map(|_| decode_older(options));
     let tombstone = options.tombstone.map(|()| tombstone(declaration));
-    let key_field = key.ident.as_ref().map(|name| stored_name(name, &key.attrs));
+    let key_field = written_name(declaration.attributes, key);
     let (key, field_type, key_type) = (&key.ident, &key.ty, key_type::borrowed(&key.ty));
     let meta_type = at(declaration.meta.ty.span());
     let get_meta = quote_spanned!(meta_type=> self.meta);

@@ -118,7 +118,10 @@ impl<S: Schema> Service<S> {
             .comparison_interval
             .filter(|_| store.cluster().is_some())
         {
-            let build = format!("{:016x}", offline::program(store).0);
+            let build = format!(
+                "{:016x}",
+                offline::split_canary(offline::program(store).0).0
+            );
             service.task(
                 "comparison",
                 compare_members(store, &build, interval).map(|_| Ok(())),

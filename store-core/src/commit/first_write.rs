@@ -27,32 +27,25 @@ impl Leader<'_> {
 
     /// Gives a transaction the next list of builds, unless this build has made the last transaction before it.
     pub(super) fn list_build(&self, draft: &mut Draft, base: &Tables) {
-        let (program, tables) = (self.program, &draft.tables);
-        let list = match (&tables.builds, &base.builds) {
-            (Some(builds), _) if builds.writer == program.build() => return,
-            (Some(builds), _) => program.next_list(builds, tables),
-            (None, None) if !self.may_begin_list(tables) => return,
-            (None, replaced) => {
-                let is_cluster = self.cluster.is_some();
-                program.first_list(
-                    tables,
-                    draft.setting.version,
-                    is_cluster,
-                    replaced.as_deref(),
-                )
+        let (tables, version) = (&draft.tables, draft.setting.version);
+        let replaced = match (&tables.builds, &base.builds) {
+            (Some(own), Some(old)) if Arc::ptr_eq(own, old) && self.program.is_writer_of(own) => {
+                return;
             }
+            (None, None) if !self.may_begin_list(tables) => return,
+            // It differs from the list of the draft after a restore.
+            (_, old) => old.as_deref(),
         };
+        let list = self
+            .program
+            .next_list(tables, version, self.cluster.is_some(), replaced);
         draft.tables.builds = Some(Arc::new(list));
     }
 
     fn may_begin_list(&self, tables: &Tables) -> bool {
-        // Another system must be able to read all frames of a schema that has only its framing.
-        let needs_list = |kind: &&KindDef| {
-            kind.is_derived && kind.framing.is_none() && tables.any(kind.ordinal).len() > 0
-        };
         self.is_durable
             && !self.program.is_canary
-            && tables.kinds().iter().any(needs_list)
+            && tables.needs_list()
             && self.others().iter().all(|other| other.build.is_some())
     }
 
@@ -85,12 +78,7 @@ impl Leader<'_> {
         };
         let member = self.others().into_iter().find(would_stop).map(|it| it.id);
         let (table, format) = (kind.table(), kind.format);
-        let is_listed = || {
-            base.builds
-                .as_ref()
-                .is_some_and(|it| it.keys.contains_key(&(table.to_owned(), format)))
-        };
-        if member.is_some() || (self.program.is_canary && !is_listed()) {
+        if member.is_some() || (self.program.is_canary && base.is_unwritten(kind)) {
             return Err(AbortReason::FirstWrite {
                 table,
                 format,

@@ -6,14 +6,12 @@ use proposer::Version;
 
 use crate::commit::draft::Draft;
 use crate::object::error::{RuleError, UpdateError};
-use crate::object::fit::misfit::{Fault, Misfit};
 use crate::object::meta::Meta;
 use crate::object::purpose;
 use crate::schema::codec::Record;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::event::Event;
 use crate::schema::merge::merge;
-use crate::schema::program::Program;
 use crate::schema::read_back;
 use crate::schema::records::Body;
 use crate::schema::residue::Residue;
@@ -62,30 +60,13 @@ impl Draft {
         new: DynObject,
         mut body: Body,
     ) -> Result<(DynObject, Body), RuleError> {
-        let builds = self.tables.builds.as_deref();
-        // A conversion of release 0.2 has declared that such a field may go.
-        let may_go =
-            |it: &Misfit| builds.is_none_or(|builds| Program::is_leftover(builds, old, it));
-        let homeless = residue
-            .unknown_fields()
-            .find(|it| it.fault == Fault::Homeless && !may_go(it));
-        if let Some(Misfit { path, .. }) = homeless {
-            return Err(refusal(
-                old,
-                path,
-                "the conversion of its format has no place for it. Delete the object",
-            ));
-        }
-        let Some(Misfit { path, .. }) = residue
-            .unknown_fields()
-            .find(|it| it.fault == Fault::Unknown)
+        let merged = merge(old, residue, &new, self.tables.builds.as_deref());
+        let Some(merged) =
+            merged.map_err(|cause| read_back::refusal(old, "cannot be updated", cause))?
         else {
             body.residue = Residue::with_stowed(&new, None);
             return Ok((new, body));
         };
-        let merged = merge(old, residue, &new).ok_or_else(|| {
-            refusal(old, path, "this write may move it to another part of the object. Remove and add parts in separate writes")
-        })?;
         let record = Record::new(new.kind(), &merged.record);
         Ok((
             merged.decoded.object,
@@ -99,7 +80,7 @@ impl Draft {
             return;
         };
         for misfit in residue.unknown_fields() {
-            if Program::is_leftover(builds, old, misfit) && !builds.legacy.lists(kind, misfit) {
+            if builds.legacy.excuses(old, misfit) && !builds.legacy.lists(kind, misfit) {
                 Arc::make_mut(builds).legacy.add(kind, misfit);
             }
         }
@@ -131,11 +112,4 @@ pub(crate) fn renewed(tables: &Tables, slot: u32, object: &DynObject) -> Option<
     // A stowed value that cannot be read keeps its bytes.
     let has_changed = purpose::renewing(|| object.erased().encode(&mut renewed)).unwrap_or(true);
     (has_changed || tables.residue(slot, object).is_some()).then_some(renewed)
-}
-
-fn refusal(old: &DynObject, path: &str, danger: &str) -> RuleError {
-    let cause = format!(
-        "it has the field `{path}` of another release, and {danger}, or run a release that reads the field, or declares it `dropped`"
-    );
-    read_back::refusal(old, "cannot be updated", cause.into())
 }

@@ -1,7 +1,7 @@
 //! An operator's change of one object. `store-cli` sends it from any member, and `store-service` receives it on the leader.
 //!
 //! A message is `MARK`, a `MessagePack` value, and for a request the encoding of the new object. The two members may run different
-//! builds. So a request has hashes of both objects, and the leader refuses it unless it sees the same content.
+//! builds. So a request has hashes of both objects, and a leader of another build refuses it unless it sees the same content.
 
 use std::collections::BTreeMap;
 
@@ -33,6 +33,9 @@ struct Correction {
     new: Option<Seen>,
     /// Otherwise the leader only tries it.
     is_confirmed: bool,
+    /// The sender's build. Release 0.3 sends none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    build: Option<u64>,
 }
 
 /// An object as a member has decoded it.
@@ -68,7 +71,8 @@ pub fn get<S: Schema>(state: &Snapshot<S>, ordinal: usize, key: &[u8]) -> Option
 
 /// Returns the request for a change from `old` to `new`, or `None` if there is neither.
 #[must_use]
-pub fn request(
+pub fn request<S: Schema>(
+    store: &Store<S>,
     old: Option<&DynObject>,
     new: Option<&DynObject>,
     is_confirmed: bool,
@@ -81,6 +85,7 @@ pub fn request(
         old: old.map(Seen::of),
         new: new.map(Seen::of),
         is_confirmed,
+        build: Some(store.core.shared.program.build().0),
     });
     message.extend(new.map_or_default(DynObject::encoded));
     Some(message)
@@ -98,8 +103,9 @@ pub async fn answer<S: Schema>(store: &Store<S>, request: &[u8]) -> Vec<u8> {
         return encode(&Err::<Corrected, _>(OTHER_BUILD));
     };
     let name = correction.new.as_ref().map_or("delete", |_| "put");
+    let build = store.core.shared.program.build().0;
     let ended = store
-        .update_async(|tx| correction.apply(tx.draft, body))
+        .update_async(|tx| correction.apply(tx.draft, body, build))
         .instrument(tracing::debug_span!(target: COMMITS, "subcommand", name));
     encode(&match ended.await {
         Ok(committed) => {
@@ -152,7 +158,12 @@ impl<T: std::fmt::Display> From<T> for Stop {
 
 impl Correction {
     /// Returns the result, and the key as a text.
-    fn apply(&self, draft: &mut Draft, body: &[u8]) -> Result<(Corrected, String), Stop> {
+    fn apply(
+        &self,
+        draft: &mut Draft,
+        body: &[u8],
+        build: u64,
+    ) -> Result<(Corrected, String), Stop> {
         let mut kinds = draft.tables.kinds().iter();
         let kind = kinds.find(|it| (it.table(), it.format) == (&*self.table, self.format));
         let kind = kind.ok_or(OTHER_BUILD)?;
@@ -168,7 +179,9 @@ impl Correction {
         }
         let new = self.new.as_ref().map(|_| kind.decode(self.format, body));
         let new = new.transpose().map_err(|_| OTHER_BUILD)?;
-        if old != self.old || new.as_ref().map(Seen::of) != self.new {
+        // One build reads an object in one way, although a hash set in it changes the hash.
+        if self.build != Some(build) && (old != self.old || new.as_ref().map(Seen::of) != self.new)
+        {
             return Err(OTHER_BUILD.into());
         }
         draft.correct(row, new)?;

@@ -22,12 +22,19 @@ const EXPERIMENT_BYTES_MAX: usize = 128 << 20;
 /// A large text still gets this many experiments.
 const EXPERIMENTS_MIN: usize = 32;
 
+/// A known field either refuses these values, or changes. No field takes both, so one of them also shows a swallowed error.
+const OTHER_TEXT: &[u8] = br#""\u0000?""#;
+const OTHER_LIST: &[u8] = br#"[["\u0000?"]]"#;
+
 /// Why a text is not read whole.
 #[derive(Debug, thiserror::Error)]
 pub enum Mistake {
     /// The path of a field that the type ignores.
     #[error("the field `{0}` is unknown; correct its name, or remove it")]
     Unknown(String),
+    /// The path of a field that the type reads, but whose value it drops, as a flattened `Option` does after any error.
+    #[error("the value of `{0}` would be lost; check its type, and those of the fields beside it")]
+    Dropped(String),
     /// The path of a key whose first value would be lost.
     #[error("the key `{0}` occurs twice; remove one")]
     Twice(String),
@@ -136,8 +143,14 @@ impl Experiment<'_> {
         for group in groups.values() {
             self.left
                 .set(self.left.get().checked_sub(1).ok_or(Mistake::OtherNames)?);
-            if (self.is_same)(&parts::with_other_values(self.given, self.parts, group)) {
+            let is_same_with =
+                |other| (self.is_same)(&parts::with_value(self.given, self.parts, group, other));
+            if is_same_with(OTHER_TEXT) {
                 return Err(Mistake::Unknown(path(self.parts, group[0])));
+            }
+            let has_value = |at: &usize| !is_empty(&self.given[self.parts[*at].value.clone()]);
+            if group.iter().any(has_value) && is_same_with(OTHER_LIST) {
+                return Err(Mistake::Dropped(path(self.parts, group[0])));
             }
         }
         Ok(())

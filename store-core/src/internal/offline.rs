@@ -11,8 +11,8 @@ use std::sync::Arc;
 use proposer::{DecodeError, LogPosition, Replica, RestoreError};
 
 pub use self::records::{
-    UnknownFields, admit, read, record_with_unknown_fields, replacing, retired, rewrite,
-    unknown_fields,
+    UnknownFields, admit, exported_builds, read, record_with_unknown_fields, replacing, retired,
+    rewrite, unknown_fields, with_builds,
 };
 pub use self::rules::{check_created, check_updated};
 use crate::commit::options::StoreOptions;
@@ -26,6 +26,7 @@ use crate::object::query::plan::Plan;
 use crate::object::{self, Object, fnv, with_buffer};
 use crate::saved::loaded::{Loaded, Reader};
 use crate::schema::Schema;
+use crate::schema::builds::Build;
 pub use crate::schema::decoded::Decoded;
 use crate::schema::dyn_object::DynObject;
 pub use crate::schema::formats::parse as parse_formats;
@@ -112,6 +113,12 @@ pub fn log_key<S: Schema>(store: &crate::Store<S>) -> Option<proposer::Key> {
 #[must_use]
 pub fn program<S: Schema>(store: &crate::Store<S>) -> (u64, Vec<u8>) {
     (store.core.shared.build(), store.core.shared.formats())
+}
+
+/// Returns a build that a member has reported without the mark of a canary, and whether it had that mark.
+#[must_use]
+pub const fn split_canary(build: u64) -> (u64, bool) {
+    (build & !Build::CANARY, build & Build::CANARY != 0)
 }
 
 /// Verifies the checksums of a checkpoint.

@@ -64,14 +64,28 @@ struct Unwritable {
 /// A stored object has a format that this program knows, but cannot be decoded.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the data does not fit its type (give a new field `#[serde(default)]`; run the subcommands `rewrite` and `compact` before you delete \
-     code for old records; see the guide \"Unreadable objects\"): {at}an object of table `{table}` cannot be read: {cause}"
+    "{} (if only a former value has this fault, run `compact` with the previous release; see the guide \"Unreadable objects\"): {at}an \
+     object of table `{table}` cannot be read: {cause}",
+    explain_unreadable(*converted)
 )]
 pub(crate) struct Unreadable {
     table: &'static str,
+    /// The format of the object, if an `older` struct reads that.
+    converted: Option<u32>,
     /// Names the primary key, if the bytes show it.
     at: String,
     pub(crate) cause: DecodeError,
+}
+
+fn explain_unreadable(converted: Option<u32>) -> String {
+    match converted {
+        Some(format) => format!(
+            "the conversion `older({format} = …)` rejects the data; correct the conversion, or change the object with the previous release"
+        ),
+        None => "the data does not fit its type; give a new field `#[serde(default)]`, and run the subcommands `rewrite` and `compact` \
+                 before you delete code for old records"
+            .to_owned(),
+    }
 }
 
 impl Unreadable {
@@ -82,6 +96,7 @@ impl Unreadable {
     pub(crate) fn new(
         table: &'static str,
         key_field: &str,
+        converted: Option<u32>,
         bytes: &[u8],
         cause: DecodeError,
     ) -> Self {
@@ -90,7 +105,12 @@ impl Unreadable {
         #[cfg(not(feature = "derive"))]
         let key = None::<String>;
         let at = key.map_or_default(|key| format!("at key `{key}`, "));
-        Self { table, at, cause }
+        Self {
+            table,
+            converted,
+            at,
+            cause,
+        }
     }
 }
 

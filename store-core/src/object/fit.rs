@@ -3,7 +3,7 @@
 //! | module | answers |
 //! |---|---|
 //! | [`mask`] | which entries to leave out of the object's encoding to get the record |
-//! | [`misfit`] | which parts of the record the type ignores, or reads as something else |
+//! | [`examine`] | which parts of the record the type ignores, reads as something else, or fills with defaults |
 //! | [`carry`] | where the ignored parts belong in a changed object |
 //!
 //! The last two work on the [`tree`] that `Serialize` shows, because bytes cannot tell a struct from a map, or a tag from a field. Their
@@ -17,7 +17,8 @@
 mod align;
 pub(crate) mod bytes;
 pub(crate) mod carry;
+pub(crate) mod examine;
 pub(crate) mod mask;
-pub(crate) mod misfit;
 pub(crate) mod path;
+pub(crate) mod reading;
 pub(crate) mod tree;

@@ -13,7 +13,7 @@ use crate::saved::loaded::Reader;
 use crate::schema::Schema;
 use crate::schema::def::SchemaDef;
 use crate::schema::kind_def::Indexing;
-use crate::schema::program::{KEPT_BY_VARIABLE, Program};
+use crate::schema::program::{KEPT_BY_VARIABLE, Occasion, Program};
 use crate::view::snapshot::{AnySnapshot, Root};
 
 /// A description of a backup. Saving and [checking](check_backup) a backup return the same report.
@@ -91,7 +91,10 @@ fn check(
     key: Option<&Key>,
 ) -> Result<BackupReport, RestoreError> {
     let (mut state, is_encrypted) = read_backup(Reader::new(schema), from, key)?;
-    Program::new(schema, KEPT_BY_VARIABLE.clone(), false).admit(&mut state.tables)?;
+    let program = Program::new(schema, KEPT_BY_VARIABLE.clone(), false);
+    program
+        .admit(&mut state.tables, Occasion::Start)
+        .map_err(RestoreError::Refused)?;
     let state = AnySnapshot::new(Arc::new(state));
     Ok(BackupReport::of(schema, &state, is_encrypted))
 }

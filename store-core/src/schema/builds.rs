@@ -2,26 +2,15 @@
 //!
 //! No property of the types tells a removed field from one that a later release has added, because a reverted struct *is* a removal.
 //! Only this history does. A leader whose build was not the last to write puts the list into its next transaction.
-//!
-//! It is stored as a record of the table [`TABLE`], with LEB128 numbers, and with a length before each list and each text:
-//!
-//! | field | |
-//! |---|---|
-//! | [`Builds::order`] | a list of numbers |
-//! | [`Builds::writer`], [`Builds::has_read_stowed`] | two numbers |
-//! | [`Builds::keys`] | a list of a table's name, a format and a field's name |
-//! | [`Legacy::before`] | a number |
-//! | [`Legacy::leftovers`] | a list of paths |
-//! | [`Legacy::in_use`] | 0, or 1 and a list of numbers |
 
+mod encoding;
 mod identity;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use proposer::{DecodeError, Version};
+use proposer::Version;
 
 pub(crate) use self::identity::Build;
-use crate::schema::numbers::{read_number, write_number};
 
 /// The name in the frame of the list. Release 0.2.14 refuses it as an unknown table.
 pub(crate) const TABLE: &str = "statehouse_builds";
@@ -30,26 +19,44 @@ pub(crate) const FORMAT: u32 = 1;
 /// The list forgets its oldest builds beyond this number. They count as new again.
 pub(crate) const BUILDS_MAX: usize = 100;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The name of a table, and one of its formats.
+type TableFormat = (String, u32);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Builds {
-    /// Oldest first. All but the last are *superseded*: they may meet fields that they do not know.
-    pub(crate) order: Vec<Build>,
-    /// The build that has made all transactions since this list.
+    /// Oldest first.
+    pub(crate) order: Vec<Listed>,
+    /// The build that has made all transactions since this list. It has accepted every record.
     pub(crate) writer: Build,
     /// Whether `writer` has found no misfit in any stowed value. It then need not open them again.
     pub(crate) has_read_stowed: bool,
+    /// Whether `writer` has recorded its keys and all its precedents. Neither a canary nor release 0.3 does.
+    pub(crate) is_complete: bool,
     /// The stored name of the primary key, for each table and format that a build has had. A canary adds none.
-    pub(crate) keys: BTreeMap<(String, u32), String>,
+    pub(crate) keys: BTreeMap<TableFormat, String>,
     pub(crate) legacy: Legacy,
+    pub(crate) precedents: Precedents,
+}
+
+/// A build that has led. Both versions are zero if release 0.3 has written the list.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Listed {
+    pub(crate) build: Build,
+    /// The version that has listed it. An object with this version or a later one may have fields of a later release.
+    pub(crate) since: Version,
+    /// The version with which another build has last followed it. It has accepted all objects with a smaller version.
+    pub(crate) until: Version,
 }
 
 /// What the first listed build has [found](super::legacy) in records from before the list.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Legacy {
     /// Objects with a smaller version were written without a list.
     pub(crate) before: Version,
     /// The paths of their misfits, each after the name of its table.
     pub(crate) leftovers: BTreeSet<String>,
+    /// What builds have done with those paths. Release 0.3 did not record that.
+    pub(crate) treatments: BTreeSet<Treatment>,
     /// In a cluster, hashes of the names in those records.
     ///
     /// Each member of release 0.2 has dropped fields when it compacted, so another member may have leftovers that the first leader lacked.
@@ -57,137 +64,101 @@ pub(crate) struct Legacy {
     pub(crate) in_use: Option<BTreeSet<u32>>,
 }
 
+/// See [`precedents`](super::precedents).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Precedents {
+    /// What the builds with each format have done with the fields of older records.
+    pub(crate) closed: BTreeMap<TableFormat, BTreeSet<Treatment>>,
+    /// Hashes of the defaults, by a hash of the table and the field. The variants of an enum may give a field several.
+    pub(crate) defaults: BTreeMap<u64, BTreeSet<u64>>,
+}
+
+/// What a build does with a stored field that it would not write in that form.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Treatment {
+    pub(crate) path: String,
+    /// Otherwise the build ignores it.
+    pub(crate) is_read: bool,
+}
+
 impl Builds {
-    /// Adds a build after another one, or first, unless it is listed.
-    pub(crate) fn insert(&mut self, build: Build, after: Option<Build>) {
-        if self.order.contains(&build) {
-            return;
+    pub(crate) fn find(&self, build: Build) -> Option<&Listed> {
+        self.order.iter().find(|it| it.build == build)
+    }
+
+    /// Makes a build the writer, from this version on.
+    pub(crate) fn begin_writing(&mut self, build: Build, version: Version) {
+        if self.find(build).is_none() {
+            self.order.push(Listed {
+                build,
+                ..Listed::default()
+            });
         }
-        let at = self.order.iter().position(|it| Some(*it) == after);
-        let excess = (self.order.len() + 1).saturating_sub(BUILDS_MAX);
-        self.order.drain(..excess);
+        for listed in &mut self.order {
+            if listed.build == self.writer {
+                listed.until = version;
+            }
+            if listed.build == build && listed.since == Version::ZERO {
+                listed.since = version;
+            }
+        }
         self.order
-            .insert(at.map_or(0, |at| at + 1).saturating_sub(excess), build);
+            .drain(..self.order.len().saturating_sub(BUILDS_MAX));
+        self.writer = build;
     }
 
-    pub(crate) fn newest(&self) -> Option<Build> {
-        self.order.last().copied()
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let (mut out, legacy) = (Vec::new(), &self.legacy);
-        write_list(&self.order, &mut out, |build, out| {
-            write_number(build.0, out);
-        });
-        write_number(self.writer.0, &mut out);
-        write_number(self.has_read_stowed.into(), &mut out);
-        write_list(&self.keys, &mut out, |((table, format), key), out| {
-            write_text(table, out);
-            write_number((*format).into(), out);
-            write_text(key, out);
-        });
-        write_number(legacy.before.get(), &mut out);
-        write_list(&legacy.leftovers, &mut out, |path, out| {
-            write_text(path, out);
-        });
-        write_list(&legacy.in_use, &mut out, |hashes, out| {
-            write_list(hashes, out, |hash, out| write_number((*hash).into(), out));
-        });
-        out
-    }
-
-    pub(crate) fn decode(format: u32, mut body: &[u8]) -> Result<Self, DecodeError> {
-        if format != FORMAT {
-            return Err(format!(
-                "the list of builds has format {format}, which a later release wrote"
-            )
-            .into());
+    /// Adds what only the list of the state knows that a restore with this version replaces. Its builds have not seen the restored objects.
+    pub(crate) fn inherit(&mut self, replaced: &Self, version: Version) {
+        let missing = replaced
+            .order
+            .iter()
+            .filter(|it| self.find(it.build).is_none());
+        let missing = Vec::from_iter(missing.map(|it| Listed {
+            since: version,
+            until: Version::ZERO,
+            ..*it
+        }));
+        // They come first, because release 0.3 stops at an unknown field if its build is the last one.
+        self.order.splice(..0, missing);
+        for (format, key) in &replaced.keys {
+            self.keys
+                .entry(format.clone())
+                .or_insert_with(|| key.clone());
         }
-        let from = &mut body;
-        let small = |from: &mut &[u8]| Ok(u32::try_from(read_number(from)?)?);
-        Ok(Self {
-            order: read_list(from, |from| read_number(from).map(Build))?,
-            writer: Build(read_number(from)?),
-            has_read_stowed: read_number(from)? != 0,
-            keys: read_list(from, |from| {
-                Ok(((read_text(from)?, small(from)?), read_text(from)?))
-            })?,
-            legacy: Legacy {
-                before: Version::new(read_number(from)?),
-                leftovers: read_list(from, read_text)?,
-                in_use: read_list::<_, Vec<_>>(from, |from| read_list(from, small))?.pop(),
-            },
-        })
+        for (format, changes) in &replaced.precedents.closed {
+            self.precedents
+                .closed
+                .entry(format.clone())
+                .or_insert_with(|| changes.clone());
+        }
     }
-}
-
-fn write_list<L: IntoIterator<IntoIter: ExactSizeIterator>>(
-    list: L,
-    out: &mut Vec<u8>,
-    write: impl Fn(L::Item, &mut Vec<u8>),
-) {
-    let items = list.into_iter();
-    write_number(items.len() as u64, out);
-    items.for_each(|item| write(item, out));
-}
-
-fn read_list<T, L: FromIterator<T>>(
-    from: &mut &[u8],
-    read: impl Fn(&mut &[u8]) -> Result<T, DecodeError>,
-) -> Result<L, DecodeError> {
-    (0..read_number(from)?).map(|_| read(from)).collect()
-}
-
-fn write_text(text: &str, out: &mut Vec<u8>) {
-    write_number(text.len() as u64, out);
-    out.extend_from_slice(text.as_bytes());
-}
-
-fn read_text(from: &mut &[u8]) -> Result<String, DecodeError> {
-    let len = usize::try_from(read_number(from)?)?;
-    let text = from
-        .split_off(..len)
-        .ok_or("the list of builds is cut off")?;
-    Ok(str::from_utf8(text)?.to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const RECORDED: &[u8] = include_bytes!("../../tests/fixtures/builds-1");
-
-    fn example() -> Builds {
-        Builds {
-            order: vec![Build(7), Build(u64::MAX)],
-            writer: Build(7),
-            has_read_stowed: true,
-            keys: [(("job".to_owned(), 2), "id".to_owned())].into(),
-            legacy: Legacy {
-                before: Version::new(300),
-                leftovers: ["job.spec.email".to_owned()].into(),
-                in_use: Some([crate::schema::legacy::hash_name("job", 1, "id")].into()),
-            },
-        }
-    }
-
     #[test]
-    fn the_list_keeps_its_format() {
-        assert_eq!(example().encode(), RECORDED);
-        assert_eq!(Builds::decode(FORMAT, RECORDED).unwrap(), example());
-        for len in 0..RECORDED.len() {
-            Builds::decode(FORMAT, &RECORDED[..len]).unwrap_err();
+    fn a_thousand_builds_leave_the_newest_with_their_versions() {
+        let mut builds = Builds::default();
+        for number in 1..=1_000 {
+            builds.begin_writing(Build(number), Version::new(number));
         }
-    }
-
-    #[test]
-    fn a_thousand_builds_leave_the_newest_in_their_order() {
-        let mut builds = example();
-        for number in 1_000..2_000 {
-            builds.insert(Build(number), builds.newest());
-        }
-        builds.insert(Build(5), Some(Build(1_998)));
-        let expected = (1_901..1_999).chain([5, 1_999]).map(Build);
-        assert_eq!(builds.order, Vec::from_iter(expected));
+        builds.begin_writing(Build(950), Version::new(2_000));
+        builds.begin_writing(Build(951), Version::new(3_000));
+        let versions = |number| {
+            builds
+                .find(Build(number))
+                .map(|it| (it.since.get(), it.until.get()))
+        };
+        assert_eq!(
+            [900, 901, 950, 1_000].map(versions),
+            [
+                None,
+                Some((901, 902)),
+                Some((950, 3_000)),
+                Some((1_000, 2_000))
+            ]
+        );
     }
 }

@@ -255,8 +255,8 @@ pub(crate) fn read_record<'a>(
 /// A record belongs to a table that the schema neither has nor has retired.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "it holds objects of table `{0}`, which is not in this program's schema: list its kind, add it to `Schema::RETIRED_TABLES` to drop \
-     its objects, or use the program that wrote it"
+    "it holds objects of table `{0}`, which is not in this program's schema: list its kind, or use the program that wrote it. If you \
+     have renamed the struct, give it `#[object(table = \"{0}\")]`. Only to drop these objects, add the table to `Schema::RETIRED_TABLES`"
 )]
 pub(crate) struct UnknownTable(String);
 

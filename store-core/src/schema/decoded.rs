@@ -2,7 +2,6 @@
 
 use std::any::TypeId;
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::atomic::Ordering;
 
@@ -10,8 +9,9 @@ use proposer::DecodeError;
 
 use crate::object::caught::caught;
 use crate::object::fit::bytes::is_reordered;
+use crate::object::fit::examine::{Declared, examine};
 use crate::object::fit::mask::Mask;
-use crate::object::fit::misfit::{Declared, Misfit, examine};
+use crate::object::fit::reading::Reading;
 use crate::object::fit::tree::Tree;
 use crate::object::nesting::with_stack_for;
 use crate::object::purpose::meets_stowed;
@@ -52,7 +52,7 @@ impl Decoded {
         let compare = || caught(|| Ok(compare(&object, record)));
         // An object that cannot be encoded still opens, so that the program can correct it.
         let (residue, own_len) = with_stack_for(record.body, compare).map_or_else(
-            |_| (Some(Residue::of_bytes(record, BTreeSet::new())), None),
+            |_| (Some(Residue::of_bytes(record, Reading::default())), None),
             |(residue, own_len)| (residue, Some(own_len)),
         );
         Ok(Self {
@@ -95,16 +95,16 @@ fn compare(object: &DynObject, record: Record<'_>) -> (Option<Residue>, usize) {
         let residue = if record.format == kind.format && record.body == own {
             None
         } else if !kind.is_derived {
-            Some(Residue::of_bytes(record, BTreeSet::new()))
-        } else if let Some(masked) = Residue::of_mask(record, own) {
+            Some(Residue::of_bytes(record, Reading::default()))
+        } else if let Some(masked) = Residue::of_mask(object, record, own) {
             Some(masked)
         } else if record.format == kind.format && is_reordered(record.body, own) {
-            Some(Residue::of_bytes(record, BTreeSet::new()))
+            Some(Residue::of_bytes(record, Reading::default()))
         } else {
             let examined = Examined::of(object, record, Stowed::Closed);
             Some(Residue::of_bytes(
                 record,
-                examined.map_or_default(|it| it.misfits),
+                examined.map_or_default(|it| it.reading),
             ))
         };
         (residue, own.len())
@@ -112,12 +112,12 @@ fn compare(object: &DynObject, record: Record<'_>) -> (Option<Residue>, usize) {
 }
 
 impl Residue {
-    fn of_bytes(record: Record<'_>, misfits: BTreeSet<Misfit>) -> Self {
-        Self::new(record.format, Kept::Bytes(record.body.into()), misfits)
+    fn of_bytes(record: Record<'_>, reading: Reading) -> Self {
+        Self::new(record.format, Kept::Bytes(record.body.into()), reading)
     }
 
     /// Returns `None` unless the record only lacks entries of its object's encoding, and their defaults are constant.
-    fn of_mask(record: Record<'_>, own: &[u8]) -> Option<Self> {
+    fn of_mask(object: &DynObject, record: Record<'_>, own: &[u8]) -> Option<Self> {
         let (of, mask) = (record.kind.type_id, Mask::between(record.body, own)?);
         let is_equal = |(other, residue): &(TypeId, Self)| {
             matches!(residue.kept(), Kept::Mask(it) if *it == mask)
@@ -135,7 +135,12 @@ impl Residue {
         if record.decode().ok()?.encoded() != own {
             return None;
         }
-        let residue = Self::new(record.format, Kept::Mask(mask), BTreeSet::new());
+        let examined = Examined::of(object, record, Stowed::Closed);
+        let reading = Reading {
+            defaults: examined.ok()?.reading.defaults,
+            ..Reading::default()
+        };
+        let residue = Self::new(record.format, Kept::Mask(mask), reading);
         MASKS.with_borrow_mut(|masks| {
             if masks.len() >= SHARED_MAX {
                 masks.drain(..SHARED_MAX / 2);
@@ -145,22 +150,22 @@ impl Residue {
         Some(residue)
     }
 
-    /// Returns the residue of an object with the misfits of its stowed values, if it has any of those.
+    /// Returns the residue of an object with the reading of its stowed values, if that says anything.
     pub(crate) fn with_stowed(object: &DynObject, residue: Option<&Self>) -> Option<Self> {
         if !object.kind().may_have_stowed() {
             return None;
         }
         let examine = |record: Record<'_>| {
-            let misfits = || Ok(Examined::of(object, record, Stowed::Opened)?.misfits);
-            with_stack_for(record.body, || caught(misfits)).ok()
+            let read = || Ok(Examined::of(object, record, Stowed::Opened)?.reading);
+            with_stack_for(record.body, || caught(read)).ok()
         };
-        let misfits = Record::stored(object, residue, examine).ok()??;
-        if !misfits.iter().any(|it| it.is_stowed) {
+        let reading = Record::stored(object, residue, examine).ok()??;
+        if !reading.has_stowed() {
             return None;
         }
         Some(match residue {
-            Some(residue) => Self::new(residue.format(), residue.kept().clone(), misfits),
-            None => Self::new(object.kind().format, Kept::Mask(Mask::default()), misfits),
+            Some(residue) => Self::new(residue.format(), residue.kept().clone(), reading),
+            None => Self::new(object.kind().format, Kept::Mask(Mask::default()), reading),
         })
     }
 }
@@ -198,10 +203,10 @@ pub(super) enum Stowed {
     Opened,
 }
 
-/// The tree of an object with the unknown entries of its record, and all misfits of that record.
+/// The tree of an object with the unknown entries of its record, and the reading of that record.
 pub(super) struct Examined {
     pub(super) tree: Tree,
-    pub(super) misfits: BTreeSet<Misfit>,
+    pub(super) reading: Reading,
 }
 
 impl Examined {
@@ -217,8 +222,8 @@ impl Examined {
             opens_stowed: stowed == Stowed::Opened,
             ..declared(record.kind, record.format)
         };
-        let misfits = examine(&mut tree, record.body, &view, declared);
-        Ok(Self { tree, misfits })
+        let reading = examine(&mut tree, record.body, &view, declared);
+        Ok(Self { tree, reading })
     }
 }
 

@@ -60,6 +60,16 @@ impl Tables {
         self.any(kind.ordinal).len() > self.older_records(kind.ordinal)
     }
 
+    /// Whether a canary refuses to write a table: no object has its format, and no build with that format has led, except as a canary.
+    pub(crate) fn is_unwritten(&self, kind: &KindDef) -> bool {
+        let format = (kind.table().to_owned(), kind.format);
+        !self.has_current_format(kind)
+            && self
+                .builds
+                .as_ref()
+                .is_none_or(|it| !it.keys.contains_key(&format))
+    }
+
     /// Returns the tables whose first write would stop a member with these formats. None if it cannot read this state either.
     pub(crate) fn new_to(&self, formats: &[u8]) -> Vec<&'static KindDef> {
         let Ok(formats) = parse(formats) else {

@@ -15,7 +15,7 @@ use crate::engine::{Table, TableDef};
 use crate::object::Object;
 use crate::object::caught::caught;
 use crate::object::error::{CreateError, RuleError, Unreadable};
-use crate::object::fit::misfit::Misfit;
+use crate::object::fit::reading::Misfit;
 use crate::object::key::key_set::with_key_sets;
 use crate::object::meta::Meta;
 use crate::object::nesting::with_stack_for;
@@ -209,8 +209,10 @@ impl KindDef {
         if is_foreign {
             return caught(decode);
         }
-        caught(|| with_stack_for(bytes, decode))
-            .map_err(|cause| Unreadable::new(self.table, self.key_field, bytes, cause).into())
+        caught(|| with_stack_for(bytes, decode)).map_err(|cause| {
+            let converted = self.converted_formats.contains(&format).then_some(format);
+            Unreadable::new(self.table, self.key_field, converted, bytes, cause).into()
+        })
     }
 }
 

@@ -1,19 +1,21 @@
 //! What the first listed build has found in records from before the list, such as those of release 0.2.
 //!
 //! Those releases ignored fields without a declaration, so their records may have any. Later builds need no declaration for these
-//! *leftovers* either, but must read all other fields.
+//! *leftovers* either, but must read all other fields. A leftover excuses only the fault that it had, so no build can delete an alias
+//! that a leftover needs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use proposer::Version;
 
 use crate::engine::Share;
 use crate::object::fit::bytes::{hash_bytes, split_mark};
-use crate::object::fit::misfit::{Fault, Misfit};
 use crate::object::fit::path;
+use crate::object::fit::reading::{Fault, Misfit, Reading};
 use crate::object::nesting::with_stack_for;
-use crate::schema::builds::Legacy;
+use crate::schema::builds::{Legacy, Treatment};
 use crate::schema::codec::Record;
+use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::KindDef;
 use crate::schema::tables::Tables;
 
@@ -30,6 +32,7 @@ impl Legacy {
         let mut legacy = Self {
             before,
             leftovers: BTreeSet::new(),
+            treatments: BTreeSet::new(),
             in_use: is_cluster.then(|| names_in_use(tables)),
         };
         tables.visit_misfits(&mut |kind, _, residue| {
@@ -48,18 +51,44 @@ impl Legacy {
         self.leftovers.insert(path);
     }
 
+    /// Records what this build does with the leftovers, unless an earlier build has.
+    pub(super) fn record_treatments(&mut self, tables: &Tables) {
+        let (mut found, mut seen) = (BTreeSet::new(), HashSet::<*const Reading>::new());
+        tables.visit_misfits(&mut |kind, _, residue| {
+            if seen.insert(residue.reading()) {
+                found.extend(residue.misfits().iter().map(|it| treatment(kind, it)));
+            }
+        });
+        found.retain(|it| self.leftovers.contains(&it.path) && !self.is_treated_otherwise(it));
+        self.treatments.append(&mut found);
+    }
+
+    fn is_treated_otherwise(&self, own: &Treatment) -> bool {
+        let other = Treatment {
+            is_read: !own.is_read,
+            ..own.clone()
+        };
+        self.treatments.contains(&other) && !self.treatments.contains(own)
+    }
+
+    /// Whether a misfit of a stored object is from before the list.
+    pub(crate) fn excuses(&self, object: &DynObject, misfit: &Misfit) -> bool {
+        let (kind, version) = (object.kind(), object.meta().version);
+        // An update carries an unknown field along, and keeps a stowed value. It renews all other fields.
+        let is_renewed = self.before <= version && misfit.fault.is_read() && !misfit.is_stowed;
+        misfit.fault != Fault::Unsteady
+            && !is_renewed
+            && (self.lists(kind, misfit) || self.may_have_missed(kind, misfit, version))
+            && !self.is_treated_otherwise(&treatment(kind, misfit))
+    }
+
     pub(crate) fn lists(&self, kind: &KindDef, misfit: &Misfit) -> bool {
         let path = kind.path_of(misfit);
         self.leftovers.contains(&path) || self.leftovers.iter().any(|it| path::matches(it, &path))
     }
 
     /// Whether a misfit of an object with this version may be a leftover that only this member has.
-    pub(crate) fn may_have_missed(
-        &self,
-        kind: &KindDef,
-        misfit: &Misfit,
-        version: Version,
-    ) -> bool {
+    fn may_have_missed(&self, kind: &KindDef, misfit: &Misfit, version: Version) -> bool {
         let Some(in_use) = self.in_use.as_ref().filter(|_| version < self.before) else {
             return false;
         };
@@ -67,6 +96,13 @@ impl Legacy {
         let is_in_use = in_use.contains(&hash_name(kind.table(), steps, path::name(&misfit.path)));
         // No compaction has changed a stowed value.
         !misfit.is_stowed && (misfit.fault == Fault::Changed || !is_in_use)
+    }
+}
+
+fn treatment(kind: &KindDef, misfit: &Misfit) -> Treatment {
+    Treatment {
+        path: kind.path_of(misfit),
+        is_read: misfit.fault.is_read(),
     }
 }
 

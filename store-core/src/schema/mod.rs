@@ -34,6 +34,7 @@ pub(crate) mod logged;
 pub(crate) mod merge;
 mod moved_key;
 mod numbers;
+mod precedents;
 pub(crate) mod program;
 pub(crate) mod read_back;
 pub(crate) mod records;

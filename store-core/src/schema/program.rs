@@ -1,22 +1,25 @@
 //! The running build, and the rule by which it may use stored records: it must read them completely, unless a later build has written them.
 //!
-//! | a misfit is tolerated | if |
-//! |---|---|
-//! | any but a default that is not constant | the state has no [list of builds](Builds), or the misfit is a leftover from before that list |
-//! | an unknown field, an alias, an unreadable stowed value | this build is superseded |
-//! | an unknown field, an unreadable stowed value | the operator keeps that field |
+//! | to this build, a record is | if | and it may have |
+//! |---|---|---|
+//! | accepted | this build has led since it was written | any misfit |
+//! | later | it was written after this build was listed, or while this process runs | any misfit that gives no wrong value |
+//! | earlier | otherwise | the fields that the operator keeps |
+//!
+//! Any record may have [leftovers](super::legacy). A start also compares this build with the [precedents](super::precedents).
 //!
 //! Past records may have any misfit. So a start judges the state that it has caught up with, and then each entry of the log. No watch
 //! resumes before an entry that this build misreads.
 
+use std::collections::{BTreeSet, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{LazyLock, OnceLock};
 
 use proposer::Version;
 
 use crate::engine::Share;
-use crate::object::fit::misfit::{Fault, Misfit};
 use crate::object::fit::path;
+use crate::object::fit::reading::{Fault, Misfit, Reading};
 use crate::schema::builds::{Build, Builds, Legacy};
 use crate::schema::def::SchemaDef;
 use crate::schema::dyn_object::DynObject;
@@ -42,10 +45,27 @@ pub(crate) struct Program {
     pub(crate) is_canary: bool,
     /// A read replica never leads, so no list has its build. It writes nothing, so it loses nothing either.
     pub(crate) is_read_replica: AtomicBool,
-    /// The newest build of the first list that this process has passed. It has started before any build that follows.
-    started_after: OnceLock<Option<Build>>,
     /// The last version that the recovery has applied although this build misreads it.
     last_misread: AtomicU64,
+}
+
+/// When a record is judged.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    /// A start, a restore or a check.
+    Start,
+    /// The log delivers it to a member that serves already.
+    Running,
+    /// A watch resumes before it.
+    Past,
+}
+
+/// See the table above.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Age {
+    Accepted,
+    Later,
+    Earlier,
 }
 
 impl Program {
@@ -60,7 +80,6 @@ impl Program {
             kept_fields,
             is_canary,
             is_read_replica: AtomicBool::new(false),
-            started_after: OnceLock::new(),
             last_misread: AtomicU64::new(0),
         }
     }
@@ -71,26 +90,14 @@ impl Program {
             .get_or_init(|| Build::running(self.schema.type_id))
     }
 
-    fn is_superseded(&self, builds: &Builds) -> bool {
-        if self.is_read_replica.load(Ordering::Relaxed) {
-            return true;
-        }
-        if builds.order.contains(&self.build()) {
-            return builds.newest() != Some(self.build());
-        }
-        self.started_after
-            .get()
-            .is_some_and(|it| *it != builds.newest())
-    }
-
     /// Whether stowed values may have misfits that this build has not seen.
     fn opens_stowed(&self, builds: Option<&Builds>) -> bool {
         let has_read = builds.is_some_and(|it| it.has_read_stowed && it.writer == self.build());
         !has_read && !self.is_read_replica.load(Ordering::Relaxed)
     }
 
-    /// Checks that this build may use a state, and adds the misfits of its stowed values to its residues.
-    pub(crate) fn admit(&self, tables: &mut Tables) -> Result<(), Refusal> {
+    /// Checks that this build may use a state, and adds the readings of its stowed values to its residues.
+    pub(crate) fn admit(&self, tables: &mut Tables, occasion: Occasion) -> Result<(), String> {
         let builds = tables.builds.clone();
         let builds = builds.as_deref();
         for kind in tables.kinds().iter().filter(|kind| kind.may_have_stowed()) {
@@ -98,32 +105,26 @@ impl Program {
                 open_stowed(tables, kind);
             }
         }
-        let mut refusal = Refusal::default();
+        if builds.is_some_and(|it| it.writer == self.build()) {
+            return Ok(());
+        }
+        let mut refusal = Refusal::new(builds, &self.kept_fields);
         tables.visit_misfits(&mut |kind, slot, residue| {
             let object = tables.any(kind.ordinal).object(slot);
-            self.judge(builds, &object, residue, &mut refusal);
+            self.judge(builds, &object, residue, occasion, &mut refusal);
         });
         if let Some(builds) = builds {
             moved_key::find(tables, builds, &mut refusal);
-        }
-        self.conclude(builds, refusal)
-    }
-
-    /// Like [`Program::admit`], for a backup that is to replace a state with the list `current`. The backup gets the builds of both.
-    pub(crate) fn admit_backup(
-        &self,
-        tables: &mut Tables,
-        current: Option<&Builds>,
-    ) -> Result<(), Refusal> {
-        if let Some(saved) = &mut tables.builds {
-            let saved = Arc::make_mut(saved);
-            let order = current.map_or_else(|| vec![self.build()], |it| self.with_own(it).order);
-            for build in order {
-                saved.insert(build, saved.newest());
+            let age_of = |version| self.age(builds, version, occasion);
+            for kind in tables
+                .kinds()
+                .iter()
+                .filter(|_| occasion == Occasion::Start)
+            {
+                builds.precedents.judge(tables, kind, &age_of, &mut refusal);
             }
         }
-        // The backup does not say when this process has started.
-        Self::new(self.schema, self.kept_fields.clone(), self.is_canary).admit(tables)
+        refusal.into_result()
     }
 
     /// Like [`Program::admit`], for a transaction of another replica that continues a state with the list `current`.
@@ -131,9 +132,9 @@ impl Program {
         &self,
         current: Option<&Builds>,
         entry: &mut Content,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), String> {
         let builds = entry.builds.as_deref().or(current);
-        let mut refusal = Refusal::default();
+        let mut refusal = Refusal::new(builds, &self.kept_fields);
         for (at, change) in entry.changes.iter().enumerate() {
             let Some(object) = change.added() else {
                 continue;
@@ -145,17 +146,17 @@ impl Program {
                 entry.residues.insert(at, opened);
             }
             if let Some(residue) = entry.residues.get(&at) {
-                self.judge(builds, object, residue, &mut refusal);
+                self.judge(builds, object, residue, Occasion::Running, &mut refusal);
             }
         }
-        self.conclude(builds, refusal)
+        refusal.into_result()
     }
 
     /// Whether a past transaction has a misfit that this build may not use. Its stowed values stay closed.
     pub(crate) fn misreads(&self, builds: Option<&Builds>, entry: &Content) -> bool {
         entry.residues.iter().any(|(at, residue)| {
             let (object, mut misfits) = (entry.changes[*at].object(), residue.misfits().iter());
-            misfits.any(|misfit| !self.tolerates(builds, object, misfit))
+            misfits.any(|misfit| !self.tolerates(builds, object, misfit, Occasion::Past))
         })
     }
 
@@ -168,14 +169,28 @@ impl Program {
         Version::new(self.last_misread.load(Ordering::Relaxed))
     }
 
-    fn conclude(&self, builds: Option<&Builds>, refusal: Refusal) -> Result<(), Refusal> {
-        if !refusal.is_empty() {
-            return Err(refusal.beside(&self.kept_fields));
-        }
-        if let Some(builds) = builds {
-            self.started_after.get_or_init(|| builds.newest());
-        }
-        Ok(())
+    /// Returns the stored fields that this build does not know, as `table.path`, except for leftovers and those that the operator keeps.
+    pub(crate) fn unexpected_fields(&self, tables: &Tables) -> BTreeSet<String> {
+        let (mut paths, mut seen) = (BTreeSet::new(), HashSet::<*const Reading>::new());
+        let Some(builds) = &tables.builds else {
+            return paths;
+        };
+        tables.visit_misfits(&mut |kind, slot, residue| {
+            if !seen.insert(residue.reading()) {
+                return;
+            }
+            let object = tables.any(kind.ordinal).object(slot);
+            for misfit in residue
+                .misfits()
+                .iter()
+                .filter(|it| !it.fault.gives_wrong_value())
+            {
+                if !self.keeps(kind, misfit) && !builds.legacy.excuses(&object, misfit) {
+                    paths.insert(kind.path_of(misfit));
+                }
+            }
+        });
+        paths
     }
 
     fn judge(
@@ -183,87 +198,111 @@ impl Program {
         builds: Option<&Builds>,
         object: &DynObject,
         residue: &Residue,
-        refusal: &mut Refusal,
+        occasion: Occasion,
+        refusal: &mut Refusal<'_>,
     ) {
         for misfit in residue.misfits() {
-            if !self.tolerates(builds, object, misfit) {
-                refusal.add(object, residue.format(), misfit);
+            if !self.tolerates(builds, object, misfit, occasion) {
+                refusal.add(object, residue, misfit.fault.into(), &misfit.path);
             }
         }
     }
 
-    fn tolerates(&self, builds: Option<&Builds>, object: &DynObject, misfit: &Misfit) -> bool {
-        let is_kept = || {
-            let path = object.kind().path_of(misfit);
-            self.kept_fields
-                .iter()
-                .any(|kept| path::matches(kept, &path))
-        };
+    fn tolerates(
+        &self,
+        builds: Option<&Builds>,
+        object: &DynObject,
+        misfit: &Misfit,
+        occasion: Occasion,
+    ) -> bool {
         let Some(builds) = builds else {
             return misfit.fault != Fault::Unsteady;
         };
-        let is_allowed = match misfit.fault {
-            Fault::Unsteady => return false,
-            Fault::Changed => false,
-            Fault::Aliased => self.is_superseded(builds),
-            Fault::Unknown | Fault::Homeless | Fault::Unreadable => {
-                self.is_superseded(builds) || is_kept()
-            }
+        let is_allowed = match self.age(builds, object.meta().version, occasion) {
+            Age::Accepted => true,
+            Age::Later => !misfit.fault.gives_wrong_value(),
+            Age::Earlier => self.keeps(object.kind(), misfit),
         };
-        is_allowed || Self::is_leftover(builds, object, misfit)
+        is_allowed || builds.legacy.excuses(object, misfit)
     }
 
-    /// Whether a misfit of a stored object is from before the list.
-    pub(crate) fn is_leftover(builds: &Builds, object: &DynObject, misfit: &Misfit) -> bool {
-        let (legacy, kind) = (&builds.legacy, object.kind());
-        legacy.lists(kind, misfit) || legacy.may_have_missed(kind, misfit, object.meta().version)
+    fn age(&self, builds: &Builds, version: Version, occasion: Occasion) -> Age {
+        let own = builds.find(self.build());
+        let is_since_listed = own.is_some_and(|it| it.since <= version);
+        let has_led_since =
+            builds.writer == self.build() || own.is_some_and(|it| version < it.until);
+        // A build has accepted only the state that it was listed with, and not the values that led to it.
+        if has_led_since && (is_since_listed || occasion != Occasion::Past) {
+            Age::Accepted
+        } else if is_since_listed
+            || occasion == Occasion::Running
+            || self.is_read_replica.load(Ordering::Relaxed)
+        {
+            Age::Later
+        } else {
+            Age::Earlier
+        }
     }
 
-    /// Returns a list that has this build.
-    fn with_own(&self, builds: &Builds) -> Builds {
-        let mut builds = builds.clone();
-        let started_after = self.started_after.get().copied();
-        builds.insert(
-            self.build(),
-            started_after.unwrap_or_else(|| builds.newest()),
-        );
-        builds
+    /// Whether the operator keeps a field that this build does not read.
+    fn keeps(&self, kind: &KindDef, misfit: &Misfit) -> bool {
+        let mut kept = self.kept_fields.iter();
+        !misfit.fault.is_read() && kept.any(|kept| path::matches(kept, &kind.path_of(misfit)))
     }
 
-    /// Returns the first list of a state, for a transaction with this version. After a restore, `replaced` has the earlier builds.
-    pub(crate) fn first_list(
+    /// Whether this build may go on writing under a list.
+    #[inline]
+    pub(crate) fn is_writer_of(&self, builds: &Builds) -> bool {
+        builds.writer == self.build() && (builds.is_complete || self.is_canary)
+    }
+
+    /// Returns the list with which this build begins to write a state at this version. A state without a list gets its first one.
+    ///
+    /// After a restore, `replaced` is the list of the former state.
+    pub(crate) fn next_list(
         &self,
         tables: &Tables,
         version: Version,
         is_cluster: bool,
         replaced: Option<&Builds>,
     ) -> Builds {
-        let first = Builds {
-            order: replaced.map_or_default(|it| it.order.clone()),
-            writer: self.build(),
-            has_read_stowed: false,
-            keys: replaced.map_or_default(|it| it.keys.clone()),
+        let mut next = tables.builds.as_deref().cloned().unwrap_or_else(|| Builds {
             legacy: Legacy::of(tables, version, is_cluster),
-        };
-        self.next_list(&first, tables)
-    }
-
-    /// Returns the list with which this build begins to write a state.
-    pub(crate) fn next_list(&self, builds: &Builds, tables: &Tables) -> Builds {
-        let mut next = self.with_own(builds);
-        (next.writer, next.has_read_stowed) = (self.build(), true);
+            ..Builds::default()
+        });
+        if let Some(replaced) = replaced {
+            next.inherit(replaced, version);
+        }
+        next.begin_writing(self.build(), version);
+        next.is_complete = !self.is_canary;
+        next.has_read_stowed = true;
         tables.visit_misfits(&mut |_, _, residue| {
             next.has_read_stowed &= !residue.misfits().iter().any(|it| it.is_stowed);
         });
-        for kind in tables.kinds().iter().filter(|_| !self.is_canary) {
-            let table = (kind.table().to_owned(), kind.format);
-            next.keys.insert(table, kind.key_field.to_owned());
+        next.legacy.record_treatments(tables);
+        for kind in tables.kinds() {
+            next.precedents.record(tables, kind, self.is_canary);
+            if !self.is_canary {
+                let format = (kind.table().to_owned(), kind.format);
+                next.keys.insert(format, kind.key_field.to_owned());
+            }
         }
         next
     }
 }
 
-/// Adds the misfits of a table's stowed values to its residues.
+impl Tables {
+    /// Whether the state has an object for which a list of builds matters.
+    pub(crate) fn needs_list(&self) -> bool {
+        // Another system must be able to read all frames of a schema that has only its framing.
+        let mut kinds = self.kinds().iter();
+        kinds.any(|kind| {
+            kind.is_derived && kind.framing.is_none() && self.any(kind.ordinal).len() > 0
+        })
+    }
+}
+
+/// Adds the readings of a table's stowed values to its residues.
 fn open_stowed(tables: &mut Tables, kind: &KindDef) {
     let mut found = Vec::new();
     tables

@@ -146,8 +146,21 @@ fn settle(object: &mut DynObject, bytes: &mut Vec<u8>, found: Findings) -> Resul
                 return check_fragile(found, object);
             }
         }
+        if is_permutation(bytes, again) && has_random_order(object, bytes) {
+            return check_fragile(found, object);
+        }
         Err(RESTLESS.into())
     })
+}
+
+/// Whether copies from the same bytes have different encodings, as they do if an adapter joins the items of a hash set into one text.
+#[cold]
+fn has_random_order(object: &DynObject, bytes: &[u8]) -> bool {
+    /// A set of two items has the same order in this many copies once in four billion times.
+    const COPIES: usize = 33;
+    let mut copies = (0..COPIES).filter_map(|_| Some(copy_of(object, bytes).ok()?.encoded()));
+    let first = copies.next().unwrap_or_default();
+    copies.any(|other| !is_reordered(&first, &other))
 }
 
 /// Checks that a copy still has the fragile parts that were found in its original.

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use proposer::RestoreError;
-
 use crate::object::excerpt::excerpt;
-use crate::object::fit::misfit::{Fault, Misfit};
 use crate::object::fit::path;
+use crate::object::fit::reading::Fault;
+use crate::schema::builds::Builds;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::KindDef;
+use crate::schema::residue::Residue;
 
 /// The environment variable that lists the fields to keep.
 pub(crate) const KEEP_VARIABLE: &str = "STATEHOUSE_KEEP_FIELDS";
@@ -18,59 +18,95 @@ pub(crate) const KEEP_VARIABLE: &str = "STATEHOUSE_KEEP_FIELDS";
 const EXPLAINED_MAX: usize = 10;
 const FIELDS_MAX: usize = 200;
 
-#[derive(Debug, Default)]
-pub(crate) struct Refusal {
-    /// By the fault, and the path with its table.
-    fields: BTreeMap<(Fault, String), Finding>,
-    moved_keys: Vec<String>,
+pub(super) struct Refusal<'a> {
+    builds: Option<&'a Builds>,
     /// The fields that the operator keeps already.
-    kept: Vec<String>,
+    kept: &'a [String],
+    /// By the objection, and the path with its table.
+    fields: BTreeMap<(Objection, String), Finding>,
+    moved_keys: Vec<String>,
 }
 
-/// A field with a fault.
-#[derive(Debug)]
+/// What is wrong with a field: a [`Fault`], or a difference from the [precedents](super::precedents).
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Objection {
+    Fault(Fault),
+    ClosedFormat,
+    Revived,
+    OtherDefault,
+}
+
+impl From<Fault> for Objection {
+    fn from(fault: Fault) -> Self {
+        // The advice is the same.
+        Self::Fault(if fault == Fault::Homeless {
+            Fault::Unknown
+        } else {
+            fault
+        })
+    }
+}
+
+/// A field with an objection.
 struct Finding {
-    /// The first object that has it.
-    object: String,
+    table: &'static str,
+    /// The key of the first object that has it.
+    key: String,
     objects: usize,
     path: String,
     /// The format that the table needs.
     format: u32,
     /// Whether the table has that format already.
     is_raised: bool,
+    /// Whether all those objects have an earlier format than the table.
+    are_older: bool,
 }
 
-impl Refusal {
-    pub(super) fn is_empty(&self) -> bool {
-        self.fields.is_empty() && self.moved_keys.is_empty()
+impl<'a> Refusal<'a> {
+    pub(super) const fn new(builds: Option<&'a Builds>, kept: &'a [String]) -> Self {
+        Self {
+            builds,
+            kept,
+            fields: BTreeMap::new(),
+            moved_keys: Vec::new(),
+        }
     }
 
-    /// Adds a misfit of an object whose record has this format.
-    pub(super) fn add(&mut self, object: &DynObject, format: u32, misfit: &Misfit) {
+    pub(super) fn into_result(self) -> Result<(), String> {
+        if self.fields.is_empty() && self.moved_keys.is_empty() {
+            return Ok(());
+        }
+        Err(self.to_string())
+    }
+
+    pub(super) fn add(
+        &mut self,
+        object: &DynObject,
+        residue: &Residue,
+        objection: Objection,
+        path: &str,
+    ) {
         let kind = object.kind();
-        // The advice is the same.
-        let fault = if misfit.fault == Fault::Homeless {
-            Fault::Unknown
-        } else {
-            misfit.fault
-        };
-        let field = (fault, kind.path_of(misfit));
+        let field = (objection, format!("{}.{path}", kind.table()));
         if self.fields.len() >= FIELDS_MAX && !self.fields.contains_key(&field) {
             return;
         }
         let finding = self.fields.entry(field).or_insert_with(|| Finding {
-            object: format!(
-                "{} `{}`",
-                kind.table(),
-                excerpt(&object.erased().key_text())
-            ),
+            table: kind.table(),
+            key: excerpt(&object.erased().key_text()).to_string(),
             objects: 0,
-            path: misfit.path.clone(),
+            path: path.to_owned(),
             format: kind.format,
             is_raised: true,
+            are_older: true,
         });
         finding.objects += 1;
-        if format == kind.format {
+        finding.are_older &= residue.format() < kind.format;
+        let format = (kind.table().to_owned(), kind.format);
+        let has_led = |it: &Builds| {
+            it.keys.contains_key(&format) || it.precedents.closed.contains_key(&format)
+        };
+        if !finding.are_older || self.builds.is_some_and(has_led) {
             (finding.format, finding.is_raised) = (kind.format.saturating_add(1), false);
         }
     }
@@ -84,17 +120,15 @@ impl Refusal {
         ));
     }
 
-    /// Lets the advised setting include the fields that are kept already.
-    pub(super) fn beside(mut self, kept: &[String]) -> Self {
-        self.kept = kept.to_vec();
-        self
-    }
-
     /// Returns the fields to keep, if that is enough to start.
     fn setting(&self) -> Option<String> {
         let mut paths = BTreeSet::from_iter(self.kept.iter().map(String::as_str));
-        for (fault, path) in self.fields.keys() {
-            matches!(fault, Fault::Unknown | Fault::Unreadable).then_some(())?;
+        for (objection, path) in self.fields.keys() {
+            matches!(
+                objection,
+                Objection::Fault(Fault::Unknown | Fault::Unreadable)
+            )
+            .then_some(())?;
             paths.insert(path);
         }
         self.moved_keys
@@ -103,15 +137,15 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for Refusal<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("this build would lose or misread stored values, so it refuses the data, and has changed nothing:")?;
         for moved in &self.moved_keys {
             write!(f, "\n- {moved}")?;
         }
-        for ((fault, _), finding) in self.fields.iter().take(EXPLAINED_MAX) {
+        for ((objection, _), finding) in self.fields.iter().take(EXPLAINED_MAX) {
             f.write_str("\n- ")?;
-            finding.explain(*fault, f)?;
+            finding.explain(*objection, f)?;
         }
         if let more @ 1.. = self.fields.len().saturating_sub(EXPLAINED_MAX) {
             write!(f, "\n- and {more} more")?;
@@ -121,7 +155,7 @@ impl fmt::Display for Refusal {
             write!(
                 f,
                 " Only if this build reverts the change that added these fields, give it the environment variable \
-                 {KEEP_VARIABLE}='{fields}', at each start and for `check`. It then keeps their values for a later release. Do not \
+                 {KEEP_VARIABLE}='{fields}', also for `check`. It then keeps their values for a later release. Do not \
                  use it for a renamed field."
             )?;
         }
@@ -129,31 +163,34 @@ impl fmt::Display for Refusal {
     }
 }
 
-impl From<Refusal> for RestoreError {
-    fn from(refusal: Refusal) -> Self {
-        Self::Refused(refusal.to_string())
-    }
-}
-
 impl Finding {
-    fn explain(&self, fault: Fault, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { path, format, .. } = self;
+    fn explain(&self, objection: Objection, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            table,
+            key,
+            path,
+            format,
+            ..
+        } = self;
         let (name, earlier) = (path::name(path), format - 1);
         let objects = match self.objects {
-            1 => self.object.clone(),
-            all => format!("{} ({all} objects in all)", self.object),
+            1 => format!("{table} `{key}`"),
+            all => format!("{table} `{key}` ({all} objects in all)"),
         };
+        let rewrite = format!("run the subcommands `rewrite {table}` and `compact`");
         let convert = format!(
             "keep the old struct as `Old`, implement `From<Old>`, and change the table to `#[object(format = {format}, older({earlier} = Old))]`"
         );
-        match fault {
-            Fault::Unknown | Fault::Homeless => {
+        match objection {
+            Objection::Fault(Fault::Unknown | Fault::Homeless) => {
                 write!(f, "the field `{path}` of {objects} is not read. ")?;
-                let raise = if self.is_raised {
+                if self.are_older {
                     f.write_str(
                         "If you have deleted its alias or its `dropped`, put that back until you have run the subcommands `rewrite` and \
                          `compact`. An older backup still needs it. ",
                     )?;
+                }
+                let raise = if self.is_raised {
                     String::new()
                 } else {
                     format!(", and change the table to `#[object(format = {format})]`")
@@ -165,24 +202,40 @@ impl Finding {
                     declarable(path)
                 )
             }
-            Fault::Aliased => write!(
+            Objection::Fault(Fault::Aliased) => write!(
                 f,
                 "the field `{path}` of {objects} gets another name, which earlier releases would not read. Change the table to \
                  `#[object(format = {format})]`."
             ),
-            Fault::Changed => write!(
+            Objection::Fault(Fault::Changed) => write!(
                 f,
                 "the field `{path}` of {objects} is read as another value. If that is right, change the table to \
                  `#[object(format = {format})]`. Otherwise, {convert}."
             ),
-            Fault::Unsteady => write!(
+            Objection::Fault(Fault::Unsteady) => write!(
                 f,
                 "the field `{path}` of {objects} gets another value each time that it is read. Give it a constant default, or make it \
                  an `Option`."
             ),
-            Fault::Unreadable => write!(
+            Objection::Fault(Fault::Unreadable) => write!(
                 f,
                 "the stowed value `{path}` of {objects} cannot be decoded. Give its new fields defaults, or {convert}."
+            ),
+            Objection::ClosedFormat => write!(
+                f,
+                "the field `{path}` of {objects} is renamed, changed or dropped, but another release with this format has run without \
+                 that change, and would misread it. Change the table to `#[object(format = {format})]`."
+            ),
+            Objection::Revived => write!(
+                f,
+                "the field `{path}` of {objects} would get a value that an earlier release has dropped. Give the new field another \
+                 stored name, or first {rewrite} with that release. Only if no release has dropped these values, remove the field from \
+                 `dropped`."
+            ),
+            Objection::OtherDefault => write!(
+                f,
+                "the field `{path}` of {objects} is not stored, and its default has changed. To keep the present values, first \
+                 {rewrite} with a release that has the old default. Only to give stored objects the new default, {convert}."
             ),
         }
     }

@@ -4,22 +4,22 @@
 //! |---|---|
 //! | the object's encoding | none |
 //! | that encoding without some entries, as after a field was added | a [`Mask`], which objects of the same shape share |
-//! | anything else | its bytes, and its [`Misfit`]s |
+//! | anything else | its bytes |
 //!
-//! Checkpoints, backups, transfers and deletions write the reproduced record. So only the log changes a record.
+//! Each residue also has its [`Reading`]. Checkpoints, backups, transfers and deletions write the reproduced record. So only the log changes a record.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use crate::object::fit::mask::Mask;
-use crate::object::fit::misfit::Misfit;
+use crate::object::fit::reading::{Misfit, Reading};
 
-/// A thread remembers this many masks, and as many lists of misfits.
+/// A thread remembers this many masks, and as many readings.
 pub(super) const SHARED_MAX: usize = 1_024;
 
 thread_local! {
-    static MISFITS: RefCell<HashSet<Arc<[Misfit]>>> = RefCell::default();
+    static READINGS: RefCell<HashSet<Arc<Reading>>> = RefCell::default();
 }
 
 /// The difference between an object and its record. Clones share it.
@@ -30,8 +30,7 @@ pub(crate) struct Residue(Arc<Parts>);
 struct Parts {
     format: u32,
     kept: Kept,
-    /// In ascending order.
-    misfits: Arc<[Misfit]>,
+    reading: Arc<Reading>,
 }
 
 #[derive(Clone, Debug)]
@@ -41,23 +40,22 @@ pub(super) enum Kept {
 }
 
 impl Residue {
-    pub(super) fn new(format: u32, kept: Kept, misfits: BTreeSet<Misfit>) -> Self {
-        let misfits = Vec::from_iter(misfits);
-        let misfits = MISFITS.with_borrow_mut(|shared| {
-            if let Some(equal) = shared.get(misfits.as_slice()) {
+    pub(super) fn new(format: u32, kept: Kept, reading: Reading) -> Self {
+        let reading = READINGS.with_borrow_mut(|shared| {
+            if let Some(equal) = shared.get(&reading) {
                 return Arc::clone(equal);
             }
             if shared.len() >= SHARED_MAX {
                 shared.clear();
             }
-            let new = Arc::<[Misfit]>::from(misfits);
+            let new = Arc::new(reading);
             shared.insert(Arc::clone(&new));
             new
         });
         Self(Arc::new(Parts {
             format,
             kept,
-            misfits,
+            reading,
         }))
     }
 
@@ -70,11 +68,16 @@ impl Residue {
         self.0.format
     }
 
-    pub(crate) fn misfits(&self) -> &[Misfit] {
-        &self.0.misfits
+    /// Returns what the type makes of the record. Equal readings usually have the same address.
+    pub(crate) fn reading(&self) -> &Reading {
+        &self.0.reading
     }
 
-    /// Whether it is a mask that objects share, and says nothing else.
+    pub(crate) fn misfits(&self) -> &BTreeSet<Misfit> {
+        &self.reading().misfits
+    }
+
+    /// Whether it is a mask that objects share, and has no misfit.
     pub(super) fn is_shared(&self) -> bool {
         matches!(self.0.kept, Kept::Mask(_)) && self.misfits().is_empty()
     }
@@ -89,11 +92,15 @@ impl Residue {
     /// Returns a new shared mask, or a record with an unknown field.
     pub(super) fn sample(format: u32, is_shared: bool) -> Self {
         let unknown = Misfit {
-            fault: crate::object::fit::misfit::Fault::Unknown,
+            fault: crate::object::fit::reading::Fault::Unknown,
             path: String::new(),
             is_stowed: false,
         };
         let misfits = BTreeSet::from_iter((!is_shared).then_some(unknown));
-        Self::new(format, Kept::Mask(Mask::default()), misfits)
+        let reading = Reading {
+            misfits,
+            ..Reading::default()
+        };
+        Self::new(format, Kept::Mask(Mask::default()), reading)
     }
 }

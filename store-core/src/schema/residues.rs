@@ -22,6 +22,8 @@ pub(crate) struct Residues {
     len: usize,
     /// The number of records with an earlier format than their table.
     older: usize,
+    /// The number of records with misfits.
+    misfitting: usize,
 }
 
 #[derive(Clone)]
@@ -87,6 +89,7 @@ impl Residues {
     pub(crate) fn leave(&mut self, old: Occupant, format: u32) {
         let Some(residue) = self.get(old) else { return };
         let (is_older, is_shared) = (residue.format() < format, residue.is_shared());
+        self.misfitting -= usize::from(!residue.misfits().is_empty());
         self.len -= 1;
         self.older -= usize::from(is_older);
         if self.len == 0 {
@@ -101,6 +104,7 @@ impl Residues {
         let at = index(new.slot, 0);
         if let Some(residue) = residue {
             self.len += 1;
+            self.misfitting += usize::from(!residue.misfits().is_empty());
             self.older += usize::from(residue.format() < format);
             self.leaf_mut(new.slot).set(at, tag(new.version), residue);
         } else if self.get(new).is_some() {
@@ -126,7 +130,7 @@ impl Residues {
 
     /// Visits the slot and the residue of each object that has misfits.
     pub(crate) fn visit_misfits(&self, visit: &mut dyn FnMut(u32, &Residue)) {
-        if let Some(root) = &self.root {
+        if let Some(root) = self.root.as_ref().filter(|_| self.misfitting > 0) {
             root.visit_misfits(0, visit);
         }
     }

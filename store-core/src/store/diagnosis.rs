@@ -1,10 +1,14 @@
 //! Decides which problems follow from the facts about a store. It asks nobody, has no clock, and knows no schema.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use proposer::{AbortReason, ClusterStats, LogStats, MemberStats};
 
 use crate::store::problem::{Problem, ProblemKind};
+
+/// A problem names this many fields at most. `status` has a longer list.
+const FIELDS_MAX: usize = 10;
 
 /// What a store and its log report at one moment.
 pub(super) struct Facts {
@@ -15,6 +19,10 @@ pub(super) struct Facts {
     pub(super) has_state: bool,
     pub(super) state_bytes: Option<u64>,
     pub(super) quota: Option<u64>,
+    /// The stored fields that this build does not know.
+    pub(super) unexpected_fields: BTreeSet<String>,
+    /// The tables that this member refuses to write, if it leads as a canary.
+    pub(super) refused_tables: Vec<&'static str>,
     pub(super) log: Option<LogStats>,
     pub(super) cluster: Option<ClusterStats>,
     /// Why commands through this instance fail. `None` unless the members are instances that share one log.
@@ -70,6 +78,18 @@ impl Findings {
             let details =
                 format!("the state is above its quota of {quota} bytes, and has {size} bytes");
             self.add(ProblemKind::OverQuota, details);
+        }
+        if !facts.refused_tables.is_empty() {
+            let tables = facts.refused_tables.join(", ");
+            let details = format!("this canary leads, and refuses to write these tables: {tables}");
+            self.add(ProblemKind::CanaryLeads, details);
+        }
+        if !facts.unexpected_fields.is_empty() {
+            let fields = facts.unexpected_fields.iter().take(FIELDS_MAX);
+            let fields = Vec::from_iter(fields.map(String::as_str)).join(", ");
+            let details =
+                format!("this build does not know these stored fields, and keeps them: {fields}");
+            self.add(ProblemKind::UnknownFields, details);
         }
     }
 
@@ -169,6 +189,8 @@ mod tests {
             has_state: false,
             state_bytes: Some(2),
             quota: Some(1),
+            unexpected_fields: BTreeSet::new(),
+            refused_tables: Vec::new(),
             log: None,
             cluster: Some(ClusterStats::default()),
             instance_problems: None,

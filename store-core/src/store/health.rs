@@ -92,6 +92,13 @@ impl Core {
             has_state: self.has_state(),
             state_bytes: stats.state_bytes,
             quota: stats.quota,
+            unexpected_fields: self
+                .shared
+                .program
+                .unexpected_fields(self.shared.snapshot().tables()),
+            refused_tables: self
+                .leading_term()
+                .map_or_default(|_| self.shared.tables_refused_as_canary()),
             log: self.proposer.health().stats,
             cluster: cluster.map(Cluster::stats),
             instance_problems: cluster

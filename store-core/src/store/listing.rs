@@ -42,8 +42,18 @@ impl Core {
 
 fn is_unlisted(shared: &StoreState) -> bool {
     let state = shared.snapshot();
-    let builds = state.tables().builds.as_ref();
-    builds.is_some_and(|it| !it.order.contains(&shared.program.build()))
+    let (tables, program) = (state.tables(), &shared.program);
+    // A build that returns may give its defaults to records that it has not seen.
+    let has_residues = || {
+        tables
+            .kinds()
+            .iter()
+            .any(|it| tables.has_residues(it.ordinal))
+    };
+    tables.builds.as_ref().is_some_and(|it| {
+        !program.is_writer_of(it)
+            && (it.find(program.build()).is_none() || !it.is_complete || has_residues())
+    })
 }
 
 /// Commits a transaction without changes, which has the list. On a follower, it is aborted.

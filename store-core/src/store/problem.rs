@@ -174,6 +174,19 @@ problem_kinds! {
         public: "the state is above its quota",
         advice: "no write can add to it, so raise the quota, or delete objects",
     }
+    /// This member leads as a [canary](crate::StoreOptions::is_canary), and refuses the first write of a table or a format.
+    CanaryLeads {
+        "canary_leads", Warning,
+        public: "a canary leads, and refuses some writes",
+        advice: "to complete the upgrade, restart it without `--canary`. To go back, start the previous release",
+    }
+    /// Stored objects have fields that this build does not know, and that the operator does not [keep](crate::StoreOptions::kept_fields).
+    UnknownFields {
+        "unknown_fields", Warning,
+        public: "stored objects have fields that this build does not know",
+        advice: "during a rollout or after a rollback, this ends with the later release, or if you list the fields in \
+            STATEHOUSE_KEEP_FIELDS. If this release has renamed or removed them, go back to the previous one, and declare that change",
+    }
     /// The certificate of this member has expired.
     CertificateExpired {
         "certificate_expired", Warning,

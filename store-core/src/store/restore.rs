@@ -18,6 +18,7 @@ use crate::schema::decoded::Decoded;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::kind_def::Indexing;
 use crate::schema::logged::Logged;
+use crate::schema::program::Occasion;
 use crate::schema::read_back::settled;
 use crate::schema::records::Records;
 use crate::schema::tables::Tables;
@@ -226,8 +227,8 @@ impl Core {
         let admitted = self
             .shared
             .program
-            .admit_backup(&mut saved.tables, current.builds.as_deref());
-        admitted.map_err(RestoreError::from)?;
+            .admit(&mut saved.tables, Occasion::Start);
+        admitted.map_err(RestoreError::Refused)?;
         Ok(saved)
     }
 

@@ -58,7 +58,7 @@ impl<S: Schema> Store<S> {
 }
 
 impl Core {
-    fn leading_term(&self) -> Option<Term> {
+    pub(super) fn leading_term(&self) -> Option<Term> {
         self.check_process().ok()?;
         let own = self.shared.pipeline().fencing_token()?;
         self.proposer

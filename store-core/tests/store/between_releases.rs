@@ -201,10 +201,11 @@ fn pagers<S: Schema, O: Kind<S> + Job>(view: &Snapshot<S>) -> Vec<Pager> {
     (0..4).map(pager).collect()
 }
 
-/// Opens the log of the first release, and checks that a position of that release continues here.
+/// Opens a copy of the log of the first release, and checks that a position of that release continues here.
 fn open<S: Schema, O: Kind<S> + Job>(dir: &std::path::Path, position: &str) -> Seen {
-    let store =
-        Store::<S>::new(Journal::open_or_create(dir, JournalOptions::default()).unwrap()).unwrap();
+    let own = tempfile::tempdir().unwrap();
+    crate::releases::run::copy(dir, own.path());
+    let store = crate::releases::run::open::<S>(own.path()).unwrap();
     let position = Some(position.parse().unwrap());
     let next = store.follow(Watch::everything()).after(position).recv();
     assert_matches!(next, Ok(Followed::Changes(batch)) if batch.events().len() == 1);

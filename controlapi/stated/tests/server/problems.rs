@@ -246,7 +246,9 @@ fn a_healthy_store_shows_no_problem_and_each_kind_has_a_case() {
     assert_eq!(site.library("/readyz?voter").0, 200);
     assert_eq!(site.server("/readyz").0, 200);
     let (_, metrics) = site.library("/metrics");
-    let tested: BTreeSet<_> = CASES.iter().map(|case| case.kind).collect();
+    // The server has neither a canary nor a derived table. The test program `evolution` causes those problems.
+    let mut tested = BTreeSet::from(["canary_leads", "unknown_fields"]);
+    tested.extend(CASES.iter().map(|case| case.kind));
     assert_eq!(kinds(&metrics, 0), tested);
 }
 

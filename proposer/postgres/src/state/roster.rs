@@ -195,19 +195,23 @@ impl Roster {
             && self.replica.has_unwritten_formats_for(&other.formats)
     }
 
-    /// Whether an instance of an earlier release has returned, and should lead in place of this one.
+    /// Whether an instance could lead that would make the writes which this one refuses as a canary.
+    fn has_freer_instance(&self, now: Instant) -> bool {
+        self.running_others(now).any(|it| {
+            it.is_able
+                && self.replica.refuses_more_than(&program(it, true))
+                && self.victim_of(it, now).is_none()
+        })
+    }
+
+    /// Whether another instance should lead in place of this one, because it runs an earlier release, or this one is a canary.
     pub(super) fn should_make_way(&self, now: Instant) -> bool {
-        self.running_others(now).any(|it| self.is_spared(it)) && self.has_successor(now)
+        let has_earlier = self.running_others(now).any(|it| self.is_spared(it));
+        (has_earlier && self.has_successor(now)) || self.has_freer_instance(now)
     }
 
     /// While the list may be incomplete, the absent instances count as running, and a program without a build stands for all others.
     pub(super) fn programs(&self, now: Instant) -> Vec<MemberProgram> {
-        let program = |said: &Heartbeat, is_running| {
-            let mut program = MemberProgram::default();
-            (program.id, program.build) = (said.id.cast_unsigned(), said.build);
-            (program.formats, program.is_running) = (said.formats.as_slice().into(), is_running);
-            program
-        };
         let listed = self.others.iter();
         let mut programs = Vec::from_iter(listed.map(|it| program(&it.said, now < it.lease_end)));
         if !self.is_complete() {
@@ -221,7 +225,7 @@ impl Roster {
     pub(super) fn may_lead(&self, now: Instant) -> bool {
         let own = &self.own.said;
         let knows_all = self.is_complete() || own.formats == self.leader_formats;
-        knows_all && self.victim_of(own, now).is_none()
+        knows_all && self.victim_of(own, now).is_none() && !self.has_freer_instance(now)
     }
 
     pub(super) fn has_successor(&self, now: Instant) -> bool {
@@ -267,4 +271,11 @@ impl Roster {
         stats.members.sort_by_key(|member| member.id);
         stats
     }
+}
+
+fn program(said: &Heartbeat, is_running: bool) -> MemberProgram {
+    let mut program = MemberProgram::default();
+    (program.id, program.build) = (said.id.cast_unsigned(), said.build);
+    (program.formats, program.is_running) = (said.formats.as_slice().into(), is_running);
+    program
 }

@@ -39,6 +39,8 @@ pub(crate) struct Status {
 struct Program {
     /// `None` for release 0.2.
     build: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_canary: bool,
     formats: BTreeMap<String, u32>,
 }
 
@@ -177,8 +179,10 @@ impl Program {
         let formats = offline::parse_formats(formats)
             .unwrap_or_default()
             .into_iter();
+        let (build, is_canary) = build.map(offline::split_canary).unzip();
         Self {
             build: build.map(|build| format!("{build:012x}")),
+            is_canary: is_canary == Some(true),
             formats: formats
                 .map(|(table, format)| (table.to_owned(), format))
                 .collect(),
@@ -269,6 +273,12 @@ impl fmt::Display for Status {
         }
         if let Some(program) = &self.program {
             line("build", program.build().to_owned())?;
+            if program.is_canary {
+                line(
+                    "canary",
+                    "makes no first write of a table or a format".to_owned(),
+                )?;
+            }
             line("formats", program.formats())?;
         }
         for problem in &self.problems {
@@ -276,19 +286,22 @@ impl fmt::Display for Status {
         }
         if let Some(cluster) = self.cluster.as_ref().filter(|it| !it.members.is_empty()) {
             write_members(f, cluster)?;
-            write_other_formats(f, cluster, self.program.as_ref())?;
+            write_other_programs(f, cluster, self.program.as_ref())?;
         }
         f.write_str(&describe_unknown(&self.unknown_fields))
     }
 }
 
-/// Lists the formats of each member that has other ones than `own`.
-fn write_other_formats(
+/// Lists the canaries, and the formats of each member that has other ones than `own`.
+fn write_other_programs(
     f: &mut fmt::Formatter<'_>,
     cluster: &Cluster,
     own: Option<&Program>,
 ) -> fmt::Result {
     for Member { id, program, .. } in &cluster.members {
+        if program.as_ref().is_some_and(|it| it.is_canary) {
+            writeln!(f, "{id} is a canary")?;
+        }
         if let Some(other) = program
             .as_ref()
             .filter(|it| own.is_some_and(|own| own.formats != it.formats))

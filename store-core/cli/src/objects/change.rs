@@ -82,7 +82,7 @@ fn carry_out<S: Schema>(
     let ask = |is_confirmed| {
         ask_leader(
             store,
-            correction::request(old, new, is_confirmed).expect("a change has an object"),
+            correction::request(store, old, new, is_confirmed).expect("a change has an object"),
         )
     };
     let tried = ask(false).map_err(|error| error.text(false))?;

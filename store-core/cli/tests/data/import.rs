@@ -17,6 +17,35 @@ use crate::support::*;
 const EXPORT: &str = include_str!("../fixtures/export-1.jsonl");
 
 #[test]
+fn the_list_of_builds_in_a_header_keeps_its_format_and_guards_the_backup() {
+    #[derive(Clone, Debug, serde::Serialize, serde::Deserialize, store_core::Object)]
+    struct Worker {
+        name: String,
+        #[key]
+        #[serde(default)]
+        number: u8,
+        meta: store_core::Meta,
+    }
+    store_core::schema! { struct Moved { Worker } const RETIRED_TABLES: &[&str] = &["job"]; }
+
+    let (site, export) = (
+        Site::new(),
+        include_str!("../fixtures/export-1-builds.jsonl"),
+    );
+    site.import::<Tables>(export).unwrap();
+    assert_has(
+        &site.run::<Moved>("check new.backup").unwrap_err(),
+        "table `worker` has the primary key `name`",
+    );
+    assert_has(
+        &site
+            .import::<Tables>(export.replace(r#""builds":"01"#, r#""builds":"7f"#))
+            .unwrap_err(),
+        "a wrong list of `builds`",
+    );
+}
+
+#[test]
 fn an_export_keeps_its_format_however_it_is_saved() {
     let site = Site::new();
     let indented = EXPORT
@@ -29,7 +58,10 @@ fn an_export_keeps_its_format_however_it_is_saved() {
         indented.collect::<Vec<_>>().join("\n"),
     ] {
         site.import::<Tables>(text).unwrap();
-        assert_eq!(site.run::<Tables>("export new.backup").unwrap(), EXPORT);
+        assert_eq!(
+            without_builds(&site.run::<Tables>("export new.backup").unwrap()),
+            EXPORT
+        );
     }
     assert_has(
         &site.run::<Tables>("import in.jsonl in.jsonl").unwrap_err(),
@@ -213,8 +245,11 @@ fn a_power_loss_leaves_a_whole_backup_or_none() {
             run.promise(|exists| *exists = true);
         }
         assert_eq!(
-            site.run::<Tables>(&format!("export {}", backup.display()))
-                .unwrap(),
+            without_builds(
+                &site
+                    .run::<Tables>(&format!("export {}", backup.display()))
+                    .unwrap()
+            ),
             EXPORT
         );
     };
@@ -284,7 +319,7 @@ fn a_dash_means_standard_input() {
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     };
     assert_has(&run("jobs import - backup", "all"), "wrote backup");
-    assert_has(&run("jobs export -", "backup"), EXPORT);
+    assert_has(&without_builds(&run("jobs export -", "backup")), EXPORT);
     assert_has(
         &run("jobs check -", "all"),
         "error: standard input: this is not a backup",

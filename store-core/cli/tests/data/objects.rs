@@ -372,6 +372,7 @@ fn a_leader_of_another_build_refuses_what_it_would_lose() {
     schema! { struct Next { Later } }
 
     let leader = Store::<Tables>::in_memory().unwrap();
+    let sender = Store::<Next>::in_memory().unwrap();
     let create = |zone: Option<&str>| {
         let zone = zone.map(str::to_owned);
         let new = store_core::DynObject::new::<Next, _>(Arc::new(Later {
@@ -380,7 +381,7 @@ fn a_leader_of_another_build_refuses_what_it_would_lose() {
         }));
         read_answer(&pollster::block_on(answer(
             &leader,
-            &request(None, Some(&new), true).unwrap(),
+            &request(&sender, None, Some(&new), true).unwrap(),
         )))
     };
     assert_fails(create(Some("z1")), "the leader runs another build");

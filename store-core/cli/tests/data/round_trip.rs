@@ -146,7 +146,7 @@ fn the_additions_to_the_format_stay_readable() {
     assert_has(&summary, "2  sample.owner");
     let again = site.run::<Samples>("export new.backup").unwrap();
     assert_eq!(
-        again,
+        without_builds(&again),
         export.replace(r#","dropped":{"sample.owner":2}"#, "")
     );
 }

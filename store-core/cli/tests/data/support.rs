@@ -132,6 +132,12 @@ impl Site {
     }
 }
 
+/// Removes the list of builds from the header of an export, because it differs between executables.
+pub(crate) fn without_builds(export: &str) -> String {
+    let (before, rest) = export.split_once(r#","builds":""#).expect(export);
+    format!("{before}{}", rest.split_once('"').unwrap().1)
+}
+
 /// Returns all files below a directory.
 pub(crate) fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     match fs::read_dir(path) {

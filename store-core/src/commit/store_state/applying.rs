@@ -168,8 +168,7 @@ impl StoreState {
         };
         let builds = run.tables.builds.as_deref();
         if !recovering {
-            let admitted = self.program.admit_entry(builds, &mut payload);
-            admitted.map_err(|refusal| refusal.to_string())?;
+            self.program.admit_entry(builds, &mut payload)?;
         } else if self
             .program
             .misreads(payload.builds.as_deref().or(builds), &payload)

@@ -10,6 +10,7 @@ use crate::commit::encoded;
 use crate::saved;
 use crate::saved::loaded::Reader;
 use crate::schema::kind_def::Indexing;
+use crate::schema::program::Occasion;
 use crate::schema::read_back::only_reorders;
 use crate::schema::tables::Tables;
 use crate::view::snapshot::Root;
@@ -67,8 +68,7 @@ impl StoreState {
 
     /// Checks the state with which a recovery ends.
     fn admit(&self, tables: &mut Tables) -> Result<(), String> {
-        let admitted = self.program.admit(tables);
-        admitted.map_err(|refusal| refusal.to_string())?;
+        self.program.admit(tables, Occasion::Start)?;
         tables.enforce_unique()
     }
 
@@ -136,7 +136,8 @@ impl StoreState {
             adopted.map_err(RestoreError::Object)?;
         }
         if !self.is_recovering() {
-            self.program.admit(&mut tables)?;
+            let admitted = self.program.admit(&mut tables, Occasion::Running);
+            admitted.map_err(RestoreError::Refused)?;
             tables.enforce_unique().map_err(RestoreError::Object)?;
         }
         let (saved, current) = (position.version, committed.position.version);
@@ -168,7 +169,8 @@ impl StoreState {
         from: &mut dyn std::io::Read,
     ) -> Result<FirstState, RestoreError> {
         let mut backup = saved::load(Reader::new(self.schema), from, Indexing::Enforced)?;
-        self.program.admit_backup(&mut backup.tables, None)?;
+        let admitted = self.program.admit(&mut backup.tables, Occasion::Start);
+        admitted.map_err(RestoreError::Refused)?;
         let origin = backup.position;
         let version = self.options.first_version(origin);
         let version = version.ok_or_else(|| saved::too_large(origin.version))?;

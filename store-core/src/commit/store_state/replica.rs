@@ -4,15 +4,28 @@ use std::iter;
 use std::sync::Arc;
 
 use proposer::{
-    AbortReason, Applied, Change, DecodeError, FirstState, LogPosition, Outcome, Payload, Peer,
-    Proposal, Replica, RestoreError, Term, Version,
+    AbortReason, Applied, Change, DecodeError, FirstState, LogPosition, MemberProgram, Outcome,
+    Payload, Peer, Proposal, Replica, RestoreError, Term, Version,
 };
 
 use super::StoreState;
 use super::applying::Incoming;
 use crate::saved;
+use crate::schema::builds::Build;
 use crate::schema::logged::{self, Logged};
 use crate::wait::sync::atomic::Ordering;
+
+impl StoreState {
+    /// Returns the tables whose first write this member refuses because it is a canary.
+    pub(crate) fn tables_refused_as_canary(&self) -> Vec<&'static str> {
+        if !self.program.is_canary {
+            return Vec::new();
+        }
+        let tables = &self.whole_state().tables;
+        let refused = tables.kinds().iter().filter(|it| tables.is_unwritten(it));
+        refused.map(|it| it.table()).collect()
+    }
+}
 
 impl Replica for StoreState {
     fn decode(&self, bytes: &[u8]) -> Result<Arc<dyn Payload>, DecodeError> {
@@ -29,10 +42,21 @@ impl Replica for StoreState {
 
     fn build(&self) -> u64 {
         self.program.build().0
+            + if self.program.is_canary {
+                Build::CANARY
+            } else {
+                0
+            }
     }
 
     fn has_unwritten_formats_for(&self, formats: &[u8]) -> bool {
         !self.whole_state().tables.new_to(formats).is_empty()
+    }
+
+    fn refuses_more_than(&self, other: &MemberProgram) -> bool {
+        other.build.is_some_and(|it| it & Build::CANARY == 0)
+            && !self.tables_refused_as_canary().is_empty()
+            && *other.formats == self.formats()
     }
 
     fn apply(&self, proposal: Proposal) -> Applied {

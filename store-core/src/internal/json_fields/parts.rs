@@ -71,15 +71,18 @@ pub(super) fn of(text: &[u8], max: usize) -> Result<Vec<Part<'_>>, Mistake> {
     Ok(parts)
 }
 
-/// Returns the text with another value in each of the chosen parts, which must ascend and not overlap. A known field either refuses it,
-/// or changes.
-pub(super) fn with_other_values(text: &[u8], parts: &[Part<'_>], chosen: &[usize]) -> Vec<u8> {
-    const OTHER: &[u8] = br#""\u0000?""#;
-    let mut changed = Vec::with_capacity(text.len() + chosen.len() * OTHER.len());
+/// Returns the text with another value in each of the chosen parts, which must ascend and not overlap.
+pub(super) fn with_value(
+    text: &[u8],
+    parts: &[Part<'_>],
+    chosen: &[usize],
+    other: &[u8],
+) -> Vec<u8> {
+    let mut changed = Vec::with_capacity(text.len() + chosen.len() * other.len());
     let mut end = 0;
     for value in chosen.iter().map(|at| &parts[*at].value) {
         changed.extend(&text[end..value.start]);
-        changed.extend(OTHER);
+        changed.extend(other);
         end = value.end;
     }
     changed.extend(&text[end..]);

@@ -8,13 +8,13 @@ use proposer::DecodeError;
 use super::kind;
 use crate::object::Object;
 use crate::object::error::{TransactionError, UpdateError};
-use crate::object::fit::misfit::Fault;
 use crate::schema::Schema;
+use crate::schema::builds::{self, Build, Builds};
 use crate::schema::codec::Record;
 use crate::schema::decoded::Decoded;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::merge::merge;
-use crate::schema::program::Program;
+use crate::schema::program::{Occasion, Program};
 use crate::schema::row::Row;
 use crate::store::Store;
 use crate::view::snapshot::{AnySnapshot, Root, Snapshot};
@@ -59,9 +59,60 @@ pub fn admit<S: Schema>(
     kept_fields: &[String],
 ) -> (Snapshot<S>, Result<(), String>) {
     let (position, mut tables) = (state.any.root.position, state.any.root.tables.clone());
-    let admitted = Program::new(S::def(), kept_fields.to_vec(), false).admit(&mut tables);
+    let program = Program::new(S::def(), kept_fields.to_vec(), false);
+    let admitted = program.admit(&mut tables, Occasion::Start);
     let opened = Snapshot::of(AnySnapshot::new(Arc::new(Root { position, tables })));
-    (opened, admitted.map_err(|refusal| refusal.to_string()))
+    (opened, admitted)
+}
+
+/// Returns the encoded list of builds for an export, in which this build has encoded each object. `None` if the state needs no list.
+#[must_use]
+pub fn exported_builds<S: Schema>(state: &Snapshot<S>, kept_fields: &[String]) -> Option<Vec<u8>> {
+    let (position, mut tables) = (state.any.root.position, state.any.root.tables.clone());
+    let program = Program::new(S::def(), kept_fields.to_vec(), false);
+    let builds = match tables.builds.clone() {
+        None if !tables.needs_list() => return None,
+        Some(builds) if builds.writer == program.build() => Builds::clone(&builds),
+        // This build misreads the state, so no build has accepted what the export has.
+        Some(builds) if program.admit(&mut tables, Occasion::Start).is_err() => Builds {
+            order: Vec::new(),
+            writer: Build::default(),
+            ..Builds::clone(&builds)
+        },
+        _ => program.next_list(&tables, position.version.next(), false, None),
+    };
+    Some(builds.encode())
+}
+
+/// Gives an imported state the list of builds of its export. If that has none, the list has only this build.
+///
+/// # Errors
+/// If the bytes are no such list.
+pub fn with_builds<S: Schema>(
+    state: &Snapshot<S>,
+    exported: Option<&[u8]>,
+    is_edited: bool,
+) -> Result<Snapshot<S>, DecodeError> {
+    let (position, mut tables) = (state.any.root.position, state.any.root.tables.clone());
+    let mut builds = match exported {
+        Some(exported) => Builds::decode(builds::FORMAT, exported)?,
+        None if tables.needs_list() => {
+            // An unknown field of such an export may be that of a later release, so it is no leftover.
+            tables.builds = Some(Arc::default());
+            let program = Program::new(S::def(), Vec::new(), false);
+            program.next_list(&tables, position.version.next(), false, None)
+        }
+        None => return Ok(state.clone()),
+    };
+    // The list says nothing about the lines of another export, so the first leader examines the records again.
+    if is_edited || exported.is_none() {
+        (builds.has_read_stowed, builds.is_complete) = (false, false);
+    }
+    tables.builds = Some(Arc::new(builds));
+    Ok(Snapshot::of(AnySnapshot::new(Arc::new(Root {
+        position,
+        tables,
+    }))))
 }
 
 /// Returns an object of a state in the current format, with the unknown fields outside of its stowed values. `None` if it has none.
@@ -84,15 +135,8 @@ pub fn record_with_unknown_fields<S: Schema, O: Object>(
     let Some(residue) = residue.filter(|it| it.unknown_fields().any(|it| !it.is_stowed)) else {
         return Ok(None);
     };
-    let has_places = residue
-        .unknown_fields()
-        .all(|it| it.fault == Fault::Unknown || it.is_stowed);
-    let merged = merge(&object, residue, &object).filter(|_| has_places);
-    let merged = merged.ok_or(
-        "its earlier format has a field that this release has no place for; export it with the release that reads the field, or declare \
-         the field `dropped`",
-    )?;
-    Ok(Some(merged.record))
+    let merged = merge(&object, residue, &object, tables.builds.as_deref())?;
+    Ok(merged.map(|it| it.record))
 }
 
 /// Decodes a record in the current format, and keeps what the object does not show of it.
@@ -108,17 +152,11 @@ pub fn read<S: Schema, O: Object>(record: &[u8]) -> Result<Decoded, DecodeError>
 /// # Errors
 /// If a field could land in the wrong place.
 pub fn replacing(old: &Decoded, new: DynObject) -> Result<Decoded, DecodeError> {
-    let Some(residue) = old
-        .residue
-        .as_ref()
-        .filter(|it| it.unknown_fields().next().is_some())
-    else {
+    let Some(residue) = &old.residue else {
         return Ok(new.into());
     };
-    let merged = merge(&old.object, residue, &new);
-    Ok(merged
-        .ok_or("its unknown fields have no place in it")?
-        .decoded)
+    let merged = merge(&old.object, residue, &new, Some(&Builds::default()))?;
+    Ok(merged.map_or_else(|| new.into(), |it| it.decoded))
 }
 
 /// Like [`Store::rewrite`], for the table at this position of the schema.

@@ -5,6 +5,8 @@ use crate::object::nesting::{READABLE, head, with_stack_for};
 /// The type of the extension that holds a stowed value.
 pub(crate) const STOWED: i8 = 83;
 
+pub(super) const NIL: &[u8] = &[0xc0];
+
 /// Within more stowed values than this, the order of entries counts.
 const STOWED_LEVELS_MAX: u8 = 8;
 
@@ -105,12 +107,6 @@ pub(crate) fn items(mut list: &[u8]) -> Option<Vec<&[u8]>> {
         return None;
     };
     (0..len).map(|_| take_value(&mut list)).collect()
-}
-
-/// Returns the value of a top-level field of a record.
-pub(crate) fn field<'a>(record: &'a [u8], name: &str) -> Option<&'a [u8]> {
-    let mut entries = entries(split_mark(record).1)?.into_iter();
-    Some(entries.find(|(key, _)| text(key) == Some(name))?.1)
 }
 
 /// Returns the content of a string. `None` for another value.

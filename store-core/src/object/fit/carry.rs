@@ -1,26 +1,83 @@
 //! Carries the unknown entries of a stored object over to the object that replaces it, unless one could land in the wrong place.
 //!
-//! - A struct in the same place, with the same type and tag, keeps its unknown entries. A struct that is removed takes them along.
+//! - A struct in the same place, with the same name and tag, keeps its unknown entries. A struct that is removed takes them along.
 //! - An unchanged item of a list is found by its content. Edited items are found by their index, if they stay in their places and have
 //!   equal unknown entries.
 //! - A struct may have moved if it goes while one of its type comes, or if it equals an old one that has other unknown entries.
 //! - An unknown entry of a flattened struct may belong to any of its parts, so these must keep their keys and tags.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::bytes::{hash_bytes, mix};
-use super::tree::{Kind, Tree};
+use super::tree::{Kind, Role, Tree, Unknown};
+use crate::object::distance;
 
-/// Copies the unknown entries of `old` to `new`. Returns false if it cannot tell where one belongs. Both have their stowed values opened.
-#[must_use]
-pub(crate) fn carry(old: &Tree, new: &mut Tree) -> bool {
-    let mut moves = Moves::default();
-    moves.carry(old, new) && moves.gone.is_disjoint(&moves.came) && !has_moved_struct(old, new)
+/// A write tries this many groups of unknown fields at most. The name of a flattened entry is data, so an object may have many.
+const ATTEMPTS_MAX: usize = 32;
+
+/// Returns what `accept` makes of `new` with the unknown entries of `old`. Both have their stowed values opened.
+///
+/// If not all entries have a certain place, it leaves out those without one that are nil, or whose path `may_go`.
+///
+/// # Errors
+/// The path of another entry that could land in the wrong place.
+pub(crate) fn carry<T>(
+    old: &Tree,
+    new: &Tree,
+    may_go: &dyn Fn(&str) -> bool,
+    accept: &dyn Fn(&Tree) -> Option<T>,
+) -> Result<Option<T>, String> {
+    let attempt = |keep: &dyn Fn(&Unknown) -> bool| {
+        let (old, mut new, mut moves) = (old.keeping(keep), new.keeping(keep), Moves::default());
+        let is_certain = moves.carry(&old, &mut new)
+            && moves.gone.is_disjoint(&moves.came)
+            && !has_moved_struct(&old, &new);
+        is_certain.then(|| accept(&new))?
+    };
+    if let Some(all) = attempt(&|_| true) {
+        return Ok(Some(all));
+    }
+    // The entries that must stay come first, so that the others cannot stand in their way.
+    let mut fields = BTreeSet::new();
+    old.visit(&mut |node| {
+        fields.extend(
+            node.unknown
+                .iter()
+                .map(|it| (it.is_nil || may_go(&it.path), it.path.as_str(), it.is_nil)),
+        );
+    });
+    let fields = Vec::from_iter(fields);
+    let (mut kept, mut result) = (HashSet::new(), None);
+    let (needed, optional) = fields.split_at(fields.partition_point(|(may_go, ..)| !may_go));
+    let size = fields.len().div_ceil(ATTEMPTS_MAX).max(1);
+    for group in needed.chunks(size).chain(optional.chunks(size)) {
+        let mut more = kept.clone();
+        more.extend(group.iter().map(|(_, path, is_nil)| (*path, *is_nil)));
+        match (
+            attempt(&|it| more.contains(&(it.path.as_str(), it.is_nil))),
+            group[0],
+        ) {
+            (Some(carried), _) => (kept, result) = (more, Some(carried)),
+            (None, (true, ..)) => {}
+            (None, (false, path, _)) => return Err(path.to_owned()),
+        }
+    }
+    Ok(result)
 }
 
-/// Whether two trees are the same value for their type.
+/// Whether two trees are the same value for their type, apart from the order within hash collections.
 pub(crate) fn is_same_value(one: &Tree, other: &Tree) -> bool {
-    Summary::of(one).value == Summary::of(other).value
+    let shown = |tree: &Tree| {
+        let mut bytes = Vec::new();
+        tree.visit(&mut |node| {
+            bytes.extend(node.type_hash().to_le_bytes());
+            bytes.extend(node.parts.iter().flat_map(|(key, _)| key));
+            // An opened stowed value has both bytes and a part.
+            bytes.extend(node.bytes.iter().filter(|_| node.parts.is_empty()));
+        });
+        bytes
+    };
+    distance(&shown(one), &shown(other)) == 0
 }
 
 /// Hashes of a node. They replace comparisons of all pairs of nodes.
@@ -41,8 +98,7 @@ impl Summary {
     fn visiting(node: &Tree, visit: &mut dyn FnMut(&Tree, Self)) -> Self {
         let is_opened = node.kind == Kind::Stowed && !node.parts.is_empty();
         let mut value = hash_bytes(0, if is_opened { &[] } else { &node.bytes });
-        let entries = node.unknown.iter();
-        let entries = entries.map(|(key, value)| hash_bytes(hash_bytes(0, key), value));
+        let entries = node.unknown.iter().map(|it| hash_bytes(0, &it.bytes));
         let mut unknown = entries.fold(0, u64::wrapping_add);
         for (at, (key, part)) in (0..).zip(&node.parts) {
             let part = Self::visiting(part, visit);
@@ -145,21 +201,23 @@ impl Moves {
     fn carry_entries(&mut self, old: &Tree, new: &mut Tree) -> bool {
         let positions = old.positions(new.parts.iter().map(|(key, _)| key.as_slice()));
         let kept: HashSet<usize> = positions.iter().flatten().copied().collect();
-        let has_same_keys = kept.len() == old.parts.len() && kept.len() == new.parts.len();
-        if old.kind == Kind::Flat
-            && !old.unknown.is_empty()
-            && !(has_same_keys && old.tags == new.tags)
-        {
+        new.unknown = old.unknown_as(Role::Entry).cloned().collect();
+        let keeps_parts = kept.len() == old.parts.len() && old.tags == new.tags;
+        if old.kind == Kind::Flat && !new.unknown.is_empty() && !keeps_parts {
             return false;
         }
-        new.unknown.clone_from(&old.unknown);
         for at in (0..old.parts.len()).filter(|at| !kept.contains(at)) {
             self.remove(&old.parts[at].1);
         }
         for ((_, part), position) in new.parts.iter_mut().zip(positions) {
             match position {
                 None => self.add(part),
-                Some(at) if self.carry(&old.parts[at].1, part) => {}
+                Some(at) if self.carry(&old.parts[at].1, part) => {
+                    let of_key = old.parts[at].1.unknown.iter();
+                    part.unknown.retain(|it| it.role == Role::Entry);
+                    part.unknown
+                        .extend(of_key.filter(|it| it.role != Role::Entry).cloned());
+                }
                 Some(_) => return false,
             }
         }
@@ -182,9 +240,11 @@ impl Moves {
                 .iter()
                 .all(|at| olds[*at].unknown == olds[gone[0]].unknown)
         {
+            // An edit cannot reach the twins of an item.
+            let has_twins = |at: &usize| old.parts[*at].1.unknown_as(Role::Twin).next().is_some();
             return came
                 .iter()
-                .all(|at| self.carry(&old.parts[*at].1, &mut new.parts[*at].1));
+                .all(|at| !has_twins(at) && self.carry(&old.parts[*at].1, &mut new.parts[*at].1));
         }
         for at in gone {
             self.remove(&old.parts[at].1);

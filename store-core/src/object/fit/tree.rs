@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use proposer::DecodeError;
 
-use super::bytes::{Head, STOWED, hash_bytes, write_extension};
+use super::bytes::{Head, NIL, STOWED, hash_bytes, write_extension};
 use crate::object::nesting::READABLE;
 
 /// Decodes the record of a stowed value, and returns its tree.
@@ -40,11 +40,32 @@ pub struct Tree {
     pub(in crate::object) fields: Vec<&'static str>,
     /// The encoded tags that say which variant a struct is.
     pub(in crate::object) tags: Vec<u8>,
-    /// The encoded keys and values of the stored entries that the type does not know.
-    pub(in crate::object) unknown: Vec<(Vec<u8>, Vec<u8>)>,
+    pub(in crate::object) unknown: Vec<Unknown>,
     pub(in crate::object) open: Option<Open>,
     /// Whether this is the root of a record in the readable encoding.
     pub(in crate::object) is_readable: bool,
+}
+
+/// Stored bytes that the type does not know.
+#[derive(Clone, Debug)]
+pub(in crate::object) struct Unknown {
+    pub(super) role: Role,
+    /// An encoded key and its value, or only one of them.
+    pub(super) bytes: Vec<u8>,
+    /// The path of the unknown field in them.
+    pub(super) path: String,
+    pub(super) is_nil: bool,
+}
+
+/// What unknown bytes are to the node that has them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// A further entry of this struct or map.
+    Entry,
+    /// The stored key of this value of a map. It is a struct with a field that the type's key lacks.
+    Key,
+    /// Another item or entry that the type takes for this one, because it ignores the field in which they differ.
+    Twin,
 }
 
 impl Tree {
@@ -59,17 +80,44 @@ impl Tree {
         match self.kind {
             Kind::Scalar => return out.extend_from_slice(&self.bytes),
             Kind::Stowed => return write_extension(STOWED.cast_unsigned(), &self.bytes, out),
-            Kind::List | Kind::Tuple => Head::List(self.parts.len()).write(out),
-            _ => Head::Map(self.parts.len() + self.unknown.len()).write(out),
+            Kind::List | Kind::Tuple => Head::List(self.stored_len()).write(out),
+            _ => Head::Map(self.stored_len()).write(out),
         }
         for (key, part) in &self.parts {
-            out.extend_from_slice(key);
+            // Twins come first, because a map keeps the last of its equal keys.
+            out.extend(part.unknown_as(Role::Twin).flat_map(|it| &it.bytes));
+            out.extend_from_slice(
+                part.unknown_as(Role::Key)
+                    .next()
+                    .map_or(key, |it| &it.bytes),
+            );
             part.write(out);
         }
-        for (key, value) in &self.unknown {
-            out.extend_from_slice(key);
-            out.extend_from_slice(value);
+        out.extend(self.unknown_as(Role::Entry).flat_map(|it| &it.bytes));
+    }
+
+    /// Returns the number of items or entries, including the unknown ones.
+    fn stored_len(&self) -> usize {
+        let twins = self
+            .parts
+            .iter()
+            .flat_map(|(_, it)| it.unknown_as(Role::Twin));
+        self.parts.len() + twins.count() + self.unknown_as(Role::Entry).count()
+    }
+
+    pub(super) fn unknown_as(&self, role: Role) -> impl Iterator<Item = &Unknown> {
+        self.unknown.iter().filter(move |it| it.role == role)
+    }
+
+    /// Returns a copy that has only some of the unknown bytes.
+    pub(super) fn keeping(&self, keep: &dyn Fn(&Unknown) -> bool) -> Self {
+        fn retain(node: &mut Tree, keep: &dyn Fn(&Unknown) -> bool) {
+            node.unknown.retain(keep);
+            node.parts.iter_mut().for_each(|(_, it)| retain(it, keep));
         }
+        let mut copy = self.clone();
+        retain(&mut copy, keep);
+        copy
     }
 
     /// Returns the position of the part with each of these keys.
@@ -86,7 +134,12 @@ impl Tree {
         keys.enumerate().map(find).collect()
     }
 
-    /// Returns a hash of what the tree shows of its type.
+    /// Returns the key that stands for a part in a path. The keys of a map are data, so nil stands for them.
+    pub(super) fn step<'k>(&self, key: &'k [u8]) -> &'k [u8] {
+        if self.kind == Kind::Map { NIL } else { key }
+    }
+
+    /// Returns a hash of the kind and the name. The fields do not count, because generated code hides those that are `None`.
     pub(super) fn type_hash(&self) -> u64 {
         let (kind, name) = match self.kind {
             Kind::Scalar => (0, ""),
@@ -98,8 +151,7 @@ impl Tree {
             Kind::Struct(name) => (6, name),
             Kind::Variant(name) => (7, name),
         };
-        let names = [name].into_iter().chain(self.fields.iter().copied());
-        names.fold(kind, |hash, name| hash_bytes(hash, name.as_bytes()))
+        hash_bytes(kind, name.as_bytes())
     }
 
     /// Visits this node and all nodes within it.

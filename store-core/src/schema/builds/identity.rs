@@ -19,10 +19,13 @@ static EXECUTABLE: LazyLock<(u64, u32)> =
     LazyLock::new(|| hash_executable().unwrap_or_else(|_| (RandomState::new().hash_one(0), 0)));
 
 /// A hash of an executable and of a schema, with 48 bits. So one test program can have several releases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Build(pub(crate) u64);
 
 impl Build {
+    /// A canary adds this to the build that it tells the other members. Release 0.3 only shows that number.
+    pub(crate) const CANARY: u64 = 1 << 48;
+
     pub(crate) fn running(schema: TypeId) -> Self {
         let mut hasher = DefaultHasher::new();
         (*EXECUTABLE, schema).hash(&mut hasher);

@@ -3,6 +3,7 @@
 use proposer::Version;
 
 use super::Tables;
+use crate::engine::Share;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::framing::Action;
 use crate::schema::kind_def::KindDef;
@@ -89,6 +90,19 @@ impl Tables {
         for kind in self.kinds {
             let residues = self.residues(kind.ordinal);
             residues.visit_misfits(&mut |slot, residue| visit(kind, slot, residue));
+        }
+    }
+
+    /// Visits each object of a table that has a residue.
+    pub(crate) fn visit_residues(
+        &self,
+        ordinal: usize,
+        visit: &mut dyn FnMut(&DynObject, &Residue),
+    ) {
+        if self.has_residues(ordinal) {
+            self.any(ordinal).scan(Share::ALL, &mut |slot, object| {
+                self.residue(slot, &object).inspect(|it| visit(&object, it));
+            });
         }
     }
 

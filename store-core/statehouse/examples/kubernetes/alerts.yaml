@@ -90,6 +90,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Member {{ $labels.member }} differs from the others in the table {{ $labels.table }}.
+      - alert: JobsReleaseIncomplete
+        # Both problems are normal for the minutes of a rollout.
+        expr: store_problems{job="jobs", kind=~"canary_leads|unknown_fields"} > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The pod {{ $labels.instance }} has the problem {{ $labels.kind }}. `status` shows what to do.
       - alert: JobsBackupOverdue
         # The metric comes from kube-state-metrics. The alert fires three hours after the last backup, and also if there is none.
         expr: absent(time() - kube_cronjob_status_last_successful_time{namespace="prod", cronjob="jobs-backup"} < 90 * 60)

@@ -12,25 +12,13 @@ use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, check_backup, schema};
 
 use self::tables::{after, later};
-use crate::releases::run::{compact, open};
+use crate::releases::run::{compact, copy, open};
 
 const STAGES: [&str; 4] = ["started", "compacted", "wrote", "wrote-and-compacted"];
 
 fn fixture(name: &str) -> PathBuf {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
     fixtures.join("release-0.2.14/changes").join(name)
-}
-
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in from.read_dir().unwrap().map(Result::unwrap) {
-        let to = to.join(entry.file_name());
-        if entry.file_type().unwrap().is_dir() {
-            copy(&entry.path(), &to);
-        } else {
-            fs::copy(entry.path(), to).unwrap();
-        }
-    }
 }
 
 /// Lets two builds in turn read and write the data.

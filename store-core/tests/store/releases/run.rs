@@ -1,5 +1,6 @@
 //! Runs releases on the directory of a journal.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,6 +15,19 @@ pub(crate) fn open<S: Schema>(dir: &Path) -> Result<Durable<S>, StartError> {
         dir,
         JournalOptions::default(),
     )?))
+}
+
+/// Copies a directory.
+pub(crate) fn copy(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in from.read_dir().unwrap().map(Result::unwrap) {
+        let to = to.join(entry.file_name());
+        if entry.file_type().unwrap().is_dir() {
+            copy(&entry.path(), &to);
+        } else {
+            fs::copy(entry.path(), to).unwrap();
+        }
+    }
 }
 
 /// What the next program finds.
@@ -110,7 +124,7 @@ fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     };
     let mut files: Vec<_> = paths
         .filter(is_data)
-        .map(|path| (path.clone(), std::fs::read(path).unwrap()))
+        .map(|path| (path.clone(), fs::read(path).unwrap()))
         .collect();
     files.sort();
     files

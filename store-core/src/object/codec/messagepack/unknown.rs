@@ -9,8 +9,9 @@ use serde::de::DeserializeOwned;
 use super::{decode, encode};
 use crate::object::caught::caught;
 use crate::object::codec::messagepack::tree_builder::tree;
+use crate::object::fit::examine::{Declared, examine};
 use crate::object::fit::mask::Mask;
-use crate::object::fit::misfit::{Declared, Fault, examine};
+use crate::object::fit::reading::Fault;
 use crate::object::nesting::{READABLE, with_stack_for};
 use crate::object::with_buffer;
 
@@ -35,8 +36,9 @@ pub fn unknown_field<T: Serialize + DeserializeOwned + Sync + 'static>(
             ignores_empty: true,
             ..Declared::default()
         };
-        let mut misfits =
-            examine(&mut tree(value, is_readable)?, message, &view, declared).into_iter();
+        let mut misfits = examine(&mut tree(value, is_readable)?, message, &view, declared)
+            .misfits
+            .into_iter();
         Ok(misfits.find(|it| matches!(it.fault, Fault::Unknown | Fault::Homeless)))
     };
     // A value that cannot be encoded shows nothing to compare.

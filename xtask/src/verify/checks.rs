@@ -132,6 +132,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         postgres()?,
         clients()?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
+        generated_types()?,
         control_loops()?,
         cluster_events()?,
         operator()?,
@@ -243,6 +244,18 @@ fn schema_histories() -> Result<Check> {
 pub(super) fn evolution(filter: &str) -> Result<Check> {
     let command = tests(DEBUG, "--test evolution", filter)?;
     Ok(Check::new("evolution", Unit::Seed, 2, [command]))
+}
+
+/// Returns the single cases of changed tables.
+pub(super) fn evolution_stories() -> Result<Check> {
+    let command = tests(DEBUG, "--test evolution", "stories::")?;
+    Ok(Check::new("evolution stories", Unit::Once, 0, [command]))
+}
+
+fn generated_types() -> Result<Check> {
+    let target = "--features store-system-tests/k8s-openapi --test evolution";
+    let command = tests(DEBUG, target, "stories::kubernetes::")?;
+    Ok(Check::new("generated types", Unit::Once, 0, [command]))
 }
 
 pub(super) fn commands() -> Result<Check> {

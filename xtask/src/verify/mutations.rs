@@ -30,7 +30,7 @@ const SEEDS: [Range<u64>; 8] = [0..1, 1..2, 2..4, 4..8, 8..16, 16..32, 32..64, 6
 const SWITCH: &str = "MUTATION";
 
 /// The bugs to insert, and the simulations that must detect them.
-const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 6] = [
+const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 8] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
@@ -42,6 +42,14 @@ const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 6] = [
     (Simulation::Evolution, evolution::BUGS, || {
         checks::evolution("on_a_journal")
     }),
+    (Simulation::Evolution, evolution::CLUSTER_BUGS, || {
+        checks::evolution("on_three_members")
+    }),
+    (
+        Simulation::Evolution,
+        evolution::STORY_BUGS,
+        checks::evolution_stories,
+    ),
     (Simulation::Tests, TEST_BUGS, checks::single_tests),
     (Simulation::Postgres, fence::BUGS, checks::postgres_cases),
 ];

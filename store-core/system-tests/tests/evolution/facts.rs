@@ -1,11 +1,13 @@
 //! Values with random edits. The oracle sees them as facts, which do not depend on serde.
 
+use std::cmp::Ordering as Order;
 use std::collections::{BTreeMap, HashSet};
+use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use proposer::testing::Random;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use store_core::Stowed;
 
 /// A path has the Rust names of fields, and the IDs of structs. Zero stands for `None` or a default.
@@ -22,8 +24,12 @@ pub(crate) fn fresh() -> u32 {
 
 pub(crate) struct Dice {
     pub(crate) random: Random,
-    /// Which of the [`Shapes`](crate::families::Shapes) a new object has.
+    /// Which of the [`Shapes`](crate::types::Shapes) a new object has.
     pub(crate) shape: usize,
+    /// Set by an edit that moves or replaces a struct, so that its unknown fields may have no certain place.
+    pub(crate) has_moved: bool,
+    /// Set by an edit that leaves out an optional field.
+    pub(crate) has_unset: bool,
 }
 
 impl Dice {
@@ -66,6 +72,119 @@ impl Part for HashSet<u32> {
     }
 }
 
+/// A set that an adapter joins into one text, in a random order.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub(crate) struct Joined(HashSet<String>);
+
+impl From<String> for Joined {
+    fn from(text: String) -> Self {
+        Self(text.split(',').map(str::to_owned).collect())
+    }
+}
+
+impl From<Joined> for String {
+    fn from(joined: Joined) -> Self {
+        Vec::from_iter(joined.0).join(",")
+    }
+}
+
+impl Part for Joined {
+    fn new(_: &mut Dice) -> Self {
+        format!("{},{},{}", fresh(), fresh(), fresh()).into()
+    }
+
+    fn edit(&mut self, _: &mut Dice) {
+        self.0.insert(fresh().to_string());
+    }
+
+    fn facts(&self, at: &str, out: &mut Facts) {
+        out.extend(self.0.iter().map(|it| (format!("{at}/{it}"), 1)));
+    }
+}
+
+/// Makes any part the item of a set, or the key of a map.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct Item<T>(pub(crate) T);
+
+impl<T: Part> Item<T> {
+    fn shown(&self) -> Facts {
+        let mut facts = Facts::new();
+        self.0.facts("", &mut facts);
+        facts
+    }
+}
+
+impl<T: Part> Ord for Item<T> {
+    fn cmp(&self, other: &Self) -> Order {
+        self.shown().cmp(&other.shown())
+    }
+}
+
+impl<T: Part> PartialOrd for Item<T> {
+    fn partial_cmp(&self, other: &Self) -> Option<Order> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<T: Part> PartialEq for Item<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl<T: Part> Eq for Item<T> {}
+
+impl<T: Part> Hash for Item<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.shown().hash(state);
+    }
+}
+
+/// A set has no places, so an edit only adds or removes an item.
+impl<T: Part> Part for HashSet<Item<T>> {
+    fn new(dice: &mut Dice) -> Self {
+        let mut items = [T::new(dice), T::new(dice), T::new(dice)];
+        // This gives enums other variants.
+        items[1..].iter_mut().for_each(|it| it.edit(dice));
+        items.map(Item).into()
+    }
+
+    fn edit(&mut self, dice: &mut Dice) {
+        match self.iter().min().cloned() {
+            Some(first) if dice.below(3) == 0 => self.remove(&first),
+            _ => self.insert(Item(T::new(dice))),
+        };
+    }
+
+    fn facts(&self, at: &str, out: &mut Facts) {
+        self.iter().for_each(|it| it.0.facts(at, out));
+    }
+}
+
+impl<T: Part> Part for BTreeMap<Item<T>, u32> {
+    fn new(dice: &mut Dice) -> Self {
+        [(); 2].map(|()| (Item(T::new(dice)), fresh())).into()
+    }
+
+    fn edit(&mut self, dice: &mut Dice) {
+        match (dice.below(3), self.first_entry()) {
+            (0, Some(first)) => drop(first.remove()),
+            (1, Some(first)) => *first.into_mut() = fresh(),
+            _ => drop(self.insert(Item(T::new(dice)), fresh())),
+        }
+    }
+
+    fn facts(&self, at: &str, out: &mut Facts) {
+        for (key, value) in self {
+            let of_struct = key.shown().pop_first().expect("a struct has an ID").0;
+            key.0.facts(at, out);
+            out.insert(format!("{at}{of_struct}value"), *value);
+        }
+    }
+}
+
 impl<T: Part> Part for Option<T> {
     fn new(dice: &mut Dice) -> Self {
         Some(T::new(dice))
@@ -74,7 +193,10 @@ impl<T: Part> Part for Option<T> {
     fn edit(&mut self, dice: &mut Dice) {
         match self {
             Some(inner) if dice.below(2) == 0 => inner.edit(dice),
-            Some(_) => *self = None,
+            Some(_) => {
+                dice.has_unset = true;
+                *self = None;
+            }
             None => *self = Self::new(dice),
         }
     }
@@ -94,7 +216,10 @@ impl<T: Part> Part for (T, T) {
 
     fn edit(&mut self, dice: &mut Dice) {
         match dice.below(4) {
-            0 => std::mem::swap(&mut self.0, &mut self.1),
+            0 => {
+                dice.has_moved = true;
+                std::mem::swap(&mut self.0, &mut self.1);
+            }
             _ => self.0.edit(dice),
         }
     }
@@ -112,6 +237,7 @@ impl<T: Part> Part for Vec<T> {
 
     fn edit(&mut self, dice: &mut Dice) {
         let (edit, at) = (dice.below(8), dice.below(self.len()));
+        dice.has_moved |= matches!(edit, 3 | 4);
         match edit {
             _ if edit == 0 || self.len() < 2 => self.push(T::new(dice)),
             1 => drop(self.remove(at)),
@@ -145,7 +271,10 @@ impl<T: Part> Part for BTreeMap<String, T> {
     fn edit(&mut self, dice: &mut Dice) {
         match (dice.below(5), self.pop_first()) {
             (0, _) => {}
-            (1, Some((_, moved))) => drop(self.insert(fresh().to_string(), moved)),
+            (1, Some((_, moved))) => {
+                dice.has_moved = true;
+                self.insert(fresh().to_string(), moved);
+            }
             (2 | 3, Some((key, mut value))) => {
                 value.edit(dice);
                 self.insert(key, value);
@@ -177,8 +306,9 @@ impl<T: Part> Part for Stowed<T> {
 
 /// Declares structs with an ID, so that the facts follow a struct when it moves.
 macro_rules! structs {
-    ($($name:ident $(<$T:ident>)? $id:ident { $($(#[$serde:meta])? $field:ident: $type:ty),+ })+) => {$(
+    ($($(#[$on_struct:meta])? $name:ident $(<$T:ident>)? $id:ident { $($(#[$serde:meta])? $field:ident: $type:ty),+ })+) => {$(
         #[derive(Clone, Debug, Serialize, Deserialize)]
+        $(#[$on_struct])?
         pub(crate) struct $name$(<$T>)? { $id: u32, $($(#[$serde])? $field: $type),+ }
 
         impl$(<$T: Part>)? Part for $name$(<$T>)? {

@@ -1,114 +1,23 @@
 //! Sequences of releases, each with one kind of change.
 
-use std::collections::{BTreeMap, HashSet};
-
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Stowed, schema};
 
-use crate::facts::{Dice, Facts, Part, fresh, structs};
 use crate::release::{Release, Row};
+#[allow(clippy::wildcard_imports, reason = "the tables use all of them")]
+use crate::types::*;
 
-structs! {
-    Nested<T> key { n: u32, part: T }
-    Flat<T> key { n: u32, #[serde(flatten)] part: T }
-    WithSet<T> key { set: HashSet<u32>, part: T }
-    Other name { z: u32 }
-    V0 id { a: Option<u32> }
-    V1 id { a: Option<u32>, b: Option<u32> }
-    V2 id { #[serde(default)] c: u32, #[serde(skip_serializing_if = "Option::is_none")] b: Option<u32>, a: Option<u32> }
-    Renamed id { #[serde(rename = "x")] a: Option<u32> }
-    RenamedSkips id { #[serde(rename = "x", skip_serializing_if = "Option::is_none")] a: Option<u32> }
-    Alias id { #[serde(rename = "x", alias = "a")] a: Option<u32> }
-    Required id { a: Option<u32>, b: u32 }
-    Clock id { a: Option<u32>, #[serde(default = "fresh")] b: u32 }
-    Hidden id { #[serde(skip_serializing)] a: Option<u32> }
-}
-
-macro_rules! enums {
-    ($($(#[$serde:meta])? $name:ident)+) => {$(
-        #[derive(Clone, Debug, Serialize, Deserialize)]
-        $(#[$serde])?
-        pub(crate) enum $name<T> { A(T), B(T), C(Other) }
-
-        impl<T: Part> Part for $name<T> {
-            fn new(dice: &mut Dice) -> Self {
-                Self::A(T::new(dice))
-            }
-
-            fn edit(&mut self, dice: &mut Dice) {
-                match (dice.below(4), &mut *self) {
-                    (0, Self::A(moved)) => *self = Self::B(moved.clone()),
-                    (1, Self::A(_) | Self::B(_)) => *self = Self::C(Other::new(dice)),
-                    (_, Self::A(inner) | Self::B(inner)) => inner.edit(dice),
-                    (_, Self::C(_)) => *self = Self::new(dice),
-                }
-            }
-
-            fn facts(&self, at: &str, out: &mut Facts) {
-                match self {
-                    Self::A(inner) | Self::B(inner) => inner.facts(at, out),
-                    Self::C(other) => other.facts(at, out),
-                }
-            }
-        }
-    )+};
-}
-
-enums!(External #[serde(tag = "t")] Internal #[serde(tag = "t", content = "c")] Adjacent #[serde(untagged)] Untagged);
-
-macro_rules! shapes {
-    ($($shape:ident($type:ty),)+) => {
-        /// The places in which a struct may gain a field. One table has all of them, so that the test compiles few tables.
-        #[derive(Clone, Debug, Serialize, Deserialize)]
-        pub(crate) enum Shapes<T: Serialize + DeserializeOwned + Send> { $(#[serde(bound = "")] $shape($type)),+ }
-
-        const SHAPES: &[&str] = &[$(stringify!($shape)),+];
-
-        impl<T: Part> Part for Shapes<T> {
-            fn new(dice: &mut Dice) -> Self {
-                $(if SHAPES[dice.shape] == stringify!($shape) { return Self::$shape(Part::new(dice)) })+
-                unreachable!("each name has a variant")
-            }
-
-            fn edit(&mut self, dice: &mut Dice) {
-                match self { $(Self::$shape(inner) => inner.edit(dice)),+ }
-            }
-
-            fn facts(&self, at: &str, out: &mut Facts) {
-                match self { $(Self::$shape(inner) => inner.facts(at, out)),+ }
-            }
-        }
-    };
-}
-
-shapes! {
-    List(Vec<T>),
-    Struct(Nested<T>),
-    Map(BTreeMap<String, T>),
-    External(External<T>),
-    Internal(Internal<T>),
-    Adjacent(Adjacent<T>),
-    Untagged(Untagged<T>),
-    Flattened(Flat<Option<T>>),
-    HashSet(Vec<WithSet<T>>),
-    Pair((T, T)),
-    Deep(Vec<Internal<Nested<Vec<T>>>>),
-    Stowed(Stowed<Vec<T>>),
-    StowedItems(Vec<Stowed<T>>),
-}
-
-macro_rules! releases {
-    ($($name:ident($type:ty) $(#[$options:meta])?;)+) => {$(
+/// Declares a release whose table has these fields, `meta` and `part`. A new object has its ID in the first field, and more in the others.
+macro_rules! release {
+    ($name:ident($type:ty) $(#[$options:meta])* { $($(#[$($on_field:tt)+])* $field:ident),+ }) => {
         mod $name {
             #[allow(clippy::wildcard_imports, reason = "each table needs other types")]
             use super::*;
 
             #[derive(Clone, Debug, Serialize, Deserialize, Object)]
-            $(#[$options])?
+            $(#[$options])*
             pub(super) struct Job {
-                #[key]
-                pub(super) id: u8,
+                $($(#[$($on_field)+])* pub(super) $field: u8,)+
                 pub(super) meta: Meta,
                 pub(super) part: $type,
             }
@@ -119,7 +28,8 @@ macro_rules! releases {
                 type Part = $type;
 
                 fn new(id: u8, part: $type) -> Self {
-                    Self { id, meta: Meta::default(), part }
+                    let mut numbers = id..;
+                    Self { $($field: numbers.next().unwrap(),)+ meta: Meta::default(), part }
                 }
 
                 fn part(&mut self) -> &mut $type {
@@ -129,18 +39,33 @@ macro_rules! releases {
 
             pub(super) const RELEASE: Release = Release::of::<Tables, Job>();
         }
-    )+};
+    };
+}
+
+macro_rules! releases {
+    ($($name:ident($type:ty) $(#[$options:meta])?;)+) => {
+        $(release! { $name($type) $(#[$options])? { #[key] id } })+
+    };
 }
 
 releases! {
     first(Shapes<V0>);
     second(Shapes<V1>);
     third(Shapes<V2>);
+    generated(Shapes<Generated0>);
+    generated_longer(Shapes<Generated1>);
     plain(V0);
+    hotfix(V0);
     longer(V1);
     alias(Alias);
     declared_alias(Alias) #[object(format = 2)];
     declared_drop(V0) #[object(format = 2, dropped(part.b))];
+    drop_and_rename(Renamed) #[object(format = 2, dropped(part.b))];
+    drop_and_alias(Alias) #[object(format = 2, dropped(part.b))];
+    drop_then_alias(Alias) #[object(format = 3, dropped(part.b))];
+    reused(Reused) #[object(format = 2, dropped(part.b))];
+    one_by_default(OneByDefault);
+    three_by_default(ThreeByDefault);
     converted(Renamed) #[object(format = 2, older(1 = plain::Job))];
     renamed(Renamed);
     renamed_with_format(Renamed) #[object(format = 2)];
@@ -152,23 +77,32 @@ releases! {
     flattened_required(Flat<Option<Required>>);
     stowed(Stowed<V0>);
     stowed_renamed(Stowed<Renamed>);
+    stowed_one(Stowed<OneByDefault>);
+    stowed_three(Stowed<ThreeByDefault>);
 }
+
+release! { camel(V0) #[serde(rename_all = "camelCase")] { #[key] job_id, host_id } }
+release! { camel_moved(V0) #[serde(rename_all = "camelCase")] { job_id, #[key] host_id } }
+release! { camel_renamed(V0) #[serde(rename_all = "camelCase")] #[object(format = 2)] { #[key] #[serde(alias = "id")] job_id } }
 
 impl From<plain::Job> for converted::Job {
     fn from(plain::Job { id, meta, part }: plain::Job) -> Self {
-        let V0 { id: inner, a } = part;
-        let part = Renamed { id: inner, a };
+        let part = part.into();
         Self { id, meta, part }
     }
 }
 
-/// What the later releases of a family may do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Which refusals the releases of a family may get, apart from those of a higher format that has been written.
+#[derive(Clone, Copy)]
 pub(crate) enum Change {
-    /// No member is ever refused, and none stops.
-    Compatible,
-    /// The first release is refused once the new format is written. No running member stops. Says whether the change drops a field.
-    Declared { drops: bool },
+    /// None.
+    Correct,
+    /// The releases come in any order. One that has never led may lack a field, as a revert or a hotfix does, and must then keep it.
+    Unordered,
+    /// The last release is a draft. The user replaces it by the first correction that its refusal names.
+    Draft(&'static [(&'static str, Release)]),
+    /// One of the last two releases must rewrite the table before the other one starts.
+    NeedsRewrite,
     /// The second release never starts.
     Wrong,
 }
@@ -180,78 +114,73 @@ pub(crate) struct Family {
     pub(crate) releases: Vec<Release>,
 }
 
-pub(crate) fn families() -> Vec<Family> {
-    let added = SHAPES.iter().enumerate().map(|(shape, name)| Family {
-        name: format!("add a field: {name}"),
-        change: Change::Compatible,
-        shape,
-        releases: vec![first::RELEASE, second::RELEASE, third::RELEASE],
-    });
-    let (kept, dropped, wrong) = (
-        Change::Declared { drops: false },
-        Change::Declared { drops: true },
-        Change::Wrong,
-    );
-    let reverted = Release {
-        kept_fields: &["job.part.b"],
-        ..plain::RELEASE
+const fn dropping(release: Release) -> Release {
+    Release {
+        drops: true,
+        ..release
+    }
+}
+
+const SECOND_CHANGE: Change = Change::Draft(&[
+    ("format = 3", dropping(drop_then_alias::RELEASE)),
+    ("alias = \"a\"", dropping(drop_and_alias::RELEASE)),
+]);
+
+/// Lists families by their names, their changes and their releases.
+macro_rules! families {
+    ($($name:literal: $change:expr, $($release:expr),+;)+) => {
+        [$(Family { name: $name.to_owned(), change: $change, shape: 0, releases: vec![$($release),+] }),+]
     };
-    let others = [
-        ("alias", kept, plain::RELEASE, declared_alias::RELEASE),
-        ("conversion", kept, plain::RELEASE, converted::RELEASE),
-        ("dropped", dropped, longer::RELEASE, declared_drop::RELEASE),
-        ("revert", Change::Compatible, longer::RELEASE, reverted),
-        ("rename", wrong, plain::RELEASE, renamed::RELEASE),
-        (
-            "rename with a format",
-            wrong,
-            plain::RELEASE,
-            renamed_with_format::RELEASE,
-        ),
-        (
-            "rename, skipped if none",
-            wrong,
-            plain::RELEASE,
-            renamed_skips::RELEASE,
-        ),
-        (
-            "rename in a stowed value",
-            wrong,
-            stowed::RELEASE,
-            stowed_renamed::RELEASE,
-        ),
-        (
-            "alias without a format",
-            wrong,
-            plain::RELEASE,
-            alias::RELEASE,
-        ),
-        ("removal", wrong, longer::RELEASE, plain::RELEASE),
-        (
-            "flattened option",
-            wrong,
-            flattened::RELEASE,
-            flattened_required::RELEASE,
-        ),
-        (
-            "default from a clock",
-            wrong,
-            plain::RELEASE,
-            clock::RELEASE,
-        ),
-        ("never written", wrong, plain::RELEASE, hidden::RELEASE),
-        (
-            "never written, with a format",
-            wrong,
-            plain::RELEASE,
-            hidden_with_format::RELEASE,
-        ),
-    ];
-    let others = others.map(|(name, change, old, new)| Family {
-        name: name.to_owned(),
-        change,
-        shape: 0,
-        releases: vec![old, new],
+}
+
+pub(crate) fn hotfixes() -> Family {
+    let [family] = families! { "hotfix": Change::Unordered, plain::RELEASE, longer::RELEASE, hotfix::RELEASE; };
+    family
+}
+
+pub(crate) fn families() -> Vec<Family> {
+    use Change::{Correct, NeedsRewrite, Unordered, Wrong};
+    let added = SHAPES.iter().enumerate().flat_map(|(shape, name)| {
+        let family = |kind, releases| Family {
+            name: format!("add a field to {kind}: {name}"),
+            change: Correct,
+            shape,
+            releases,
+        };
+        [
+            family(
+                "a derived struct",
+                vec![first::RELEASE, second::RELEASE, third::RELEASE],
+            ),
+            family(
+                "a generated struct",
+                vec![generated::RELEASE, generated_longer::RELEASE],
+            ),
+        ]
     });
-    added.chain(others).collect()
+    let dropped = dropping(declared_drop::RELEASE);
+    let others = families! {
+        "alias": Correct, plain::RELEASE, declared_alias::RELEASE;
+        "alias of the key, under rename_all": Correct, plain::RELEASE, camel_renamed::RELEASE;
+        "conversion": Correct, plain::RELEASE, converted::RELEASE;
+        "dropped": Correct, longer::RELEASE, dropped;
+        "revert, or a forgotten removal": Unordered, longer::RELEASE, plain::RELEASE;
+        "second change, without an alias": SECOND_CHANGE, longer::RELEASE, dropped, dropping(drop_and_rename::RELEASE);
+        "second change, with an alias": SECOND_CHANGE, longer::RELEASE, dropped, dropping(drop_and_alias::RELEASE);
+        "name of a dropped field": NeedsRewrite, longer::RELEASE, dropped, dropping(reused::RELEASE);
+        "changed default": NeedsRewrite, plain::RELEASE, one_by_default::RELEASE, three_by_default::RELEASE;
+        "changed default in a stowed value": NeedsRewrite, stowed::RELEASE, stowed_one::RELEASE, stowed_three::RELEASE;
+        "moved key, under rename_all": Wrong, camel::RELEASE, camel_moved::RELEASE;
+        "rename": Wrong, plain::RELEASE, renamed::RELEASE;
+        "rename with a format": Wrong, plain::RELEASE, renamed_with_format::RELEASE;
+        "rename, skipped if none": Wrong, plain::RELEASE, renamed_skips::RELEASE;
+        "rename in a stowed value": Wrong, stowed::RELEASE, stowed_renamed::RELEASE;
+        "alias without a format": Wrong, plain::RELEASE, alias::RELEASE;
+        "removal": Wrong, longer::RELEASE, plain::RELEASE;
+        "flattened option": Wrong, flattened::RELEASE, flattened_required::RELEASE;
+        "default from a clock": Wrong, plain::RELEASE, clock::RELEASE;
+        "never written": Wrong, plain::RELEASE, hidden::RELEASE;
+        "never written, with a format": Wrong, plain::RELEASE, hidden_with_format::RELEASE;
+    };
+    added.chain(others).chain([hotfixes()]).collect()
 }

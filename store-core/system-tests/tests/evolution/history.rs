@@ -1,17 +1,17 @@
-//! One random history, and its oracle.
+//! One random history: the steps of an operator, and the rule that a correct program starts, writes and keeps running.
 
-use std::collections::BTreeMap;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, BTreeSet};
 
-use proposer::internal::saved_header;
+use proposer::AbortReason;
 use proposer::testing::{Random, report_progress};
-use store_core::{StoreOptions, TransactionError};
+use store_core::{ProblemKind, StoreOptions, TransactionError, WriteError};
 
-use crate::facts::{Dice, FRESH_MIN, Facts};
+use crate::facts::{Dice, Facts};
 use crate::families::{Change, Family};
-use crate::logs::Logs;
-use crate::release::{Objects, Running};
+use crate::logs::{Logs, until};
+use crate::release::{Objects, Release, Running};
+use crate::truth::Truth;
+use crate::types::SHAPES;
 
 /// No later write has this key. A build that first starts on an empty table has nothing to misread.
 const ANCHOR: u8 = 100;
@@ -21,26 +21,42 @@ pub(crate) struct Counts {
     /// The writes of an object that has values which the leader does not see.
     pub(crate) carried: u32,
     pub(crate) refused: u32,
+    /// The refusals of a start whose advice the user has followed.
+    pub(crate) advised: u32,
 }
 
-/// What the log has committed.
-#[derive(Clone, Default)]
-struct Truth {
-    facts: BTreeMap<u8, Facts>,
-    /// The frames of all objects.
-    records: Vec<Vec<u8>>,
+struct Member {
+    release: usize,
+    is_canary: bool,
+    keeps_fields: bool,
+    store: Box<dyn Running>,
+}
+
+struct Backup {
+    bytes: Vec<u8>,
+    truth: Truth,
+    is_imported: bool,
 }
 
 struct History<'a> {
     family: &'a Family,
+    /// Those of the family, as the user has corrected them.
+    releases: Vec<Release>,
+    /// For each release, the fields that a refusal has told the user to keep.
+    kept_fields: BTreeMap<usize, Vec<String>>,
     logs: &'a mut dyn Logs,
     dice: Dice,
-    /// The release and the store of each member that runs.
-    members: BTreeMap<usize, (usize, Box<dyn Running>)>,
-    /// The newest release that has written. A release is tried only after its predecessor has.
+    members: BTreeMap<usize, Member>,
+    /// The releases that are known to have led.
+    have_led: BTreeSet<usize>,
+    /// The newest release that has led. A release is tried only after its predecessor has.
     newest: usize,
+    /// No earlier release returns.
+    oldest: usize,
+    /// The highest format that has been written.
+    format: u32,
     truth: Truth,
-    backup: Option<(Vec<u8>, Truth)>,
+    backup: Option<Backup>,
     counts: &'a mut Counts,
 }
 
@@ -52,25 +68,36 @@ pub(crate) fn run(
     counts: &mut Counts,
 ) {
     println!("seed {seed}: {}", family.name);
+    let of_family = family.name.bytes().map(u64::from).sum::<u64>();
     let mut history = History {
         family,
+        releases: family.releases.clone(),
+        kept_fields: BTreeMap::new(),
         logs,
         dice: Dice {
-            random: Random::new(seed ^ (family.shape as u64) << 32),
+            random: Random::new(seed ^ of_family << 32),
             shape: family.shape,
+            has_moved: false,
+            has_unset: false,
         },
         members: BTreeMap::new(),
+        have_led: BTreeSet::new(),
         newest: 0,
+        oldest: 0,
+        format: 1,
         truth: Truth::default(),
         backup: None,
         counts,
     };
     for member in 0..history.logs.members() {
-        history.open(member, 0).unwrap();
+        history.open(member, 0, false).unwrap();
     }
     history.logs.found();
     while history.truth.facts.is_empty() {
-        history.write(ANCHOR);
+        history.write(ANCHOR, false);
+    }
+    if matches!(family.change, Change::Correct | Change::Unordered) && history.dice.below(2) == 0 {
+        history.empty(ANCHOR);
     }
     for _ in 0..steps {
         history.step();
@@ -82,116 +109,244 @@ pub(crate) fn run(
 impl History<'_> {
     fn step(&mut self) {
         let member = self.dice.below(self.logs.members());
-        let release = self
-            .dice
-            .below(self.family.releases.len().min(self.newest + 2));
-        match self.dice.below(20) {
-            0..5 => self.restart(member, release),
+        let release = self.choose_release();
+        let is_canary = self.dice.below(5) == 0;
+        match self.dice.below(24) {
+            0..5 => self.restart(member, release, is_canary),
             5 => self.logs.hand_over(self.leader()),
             6 | 7 => self.logs.compact(member),
             8 if self.members.len() > 1 => {
                 // The member will need the leader's checkpoint.
                 self.members.remove(&member);
-                self.write(0);
+                self.write(0, false);
                 self.members
                     .keys()
                     .for_each(|other| self.logs.compact(*other));
-                self.restart(member, release);
+                self.restart(member, release, is_canary);
             }
-            9 => self.backup = Some((self.members[&member].1.save(), self.truth.clone())),
-            10 => self.restore(),
-            11 => self.rewrite(),
+            9 => self.save(member),
+            10 | 11 => self.restore(),
+            12 => self.rewrite(),
+            13 => self.export_and_import(member),
+            14 => self.roll_out(release),
+            15 => (0..3).for_each(|id| self.empty(id)),
             _ => {
                 let id = u8::try_from(self.dice.below(3)).unwrap();
-                self.write(id);
+                let deletes = self.truth.facts.contains_key(&id) && self.dice.below(12) == 0;
+                self.write(id, deletes);
             }
         }
     }
 
-    fn open(&mut self, member: usize, release: usize) -> Result<(), String> {
+    fn choose_release(&mut self) -> usize {
+        let end = match self.family.change {
+            Change::Unordered => self.releases.len(),
+            _ => self.releases.len().min(self.newest + 2),
+        };
+        self.oldest + self.dice.below(end - self.oldest)
+    }
+
+    fn open(&mut self, member: usize, release: usize, is_canary: bool) -> Result<(), String> {
         self.members.remove(&member);
-        let program = self.family.releases[release];
+        let kept_fields = self.kept_fields.get(&release).cloned().unwrap_or_default();
+        let keeps_fields = !kept_fields.is_empty();
         let options = StoreOptions {
-            kept_fields: program
-                .kept_fields
-                .iter()
-                .map(|it| (*it).to_owned())
-                .collect(),
+            kept_fields,
+            is_canary,
             ..StoreOptions::default()
         };
-        let store = (program.open)(self.logs.open(member), options).map_err(|it| it.to_string())?;
-        self.members.insert(member, (release, store));
+        let store = (self.releases[release].open)(self.logs.open(member), options);
+        let store = store.map_err(|it| it.to_string())?;
+        self.members.insert(
+            member,
+            Member {
+                release,
+                is_canary,
+                keeps_fields,
+                store,
+            },
+        );
         Ok(())
     }
 
-    /// Starts a release. If that is refused, goes back to one that runs.
-    fn restart(&mut self, member: usize, release: usize) {
-        let started = self.open(member, release).and_then(|()| {
-            let store = &self.members[&member].1;
-            until("a start", || {
+    /// Starts a release, and does what each refusal says.
+    fn restart(&mut self, member: usize, release: usize, is_canary: bool) {
+        println!("member {member} starts release {release}, canary: {is_canary}");
+        self.keep_within_two_releases(release);
+        let program = self.releases[release];
+        let is_too_old = program.format < self.format;
+        let is_predictable =
+            self.logs.members() == 1 && !is_too_old && !self.kept_fields.contains_key(&release);
+        let backup = self
+            .members
+            .get(&member)
+            .filter(|_| is_predictable)
+            .map(|it| it.store.save());
+        let started = self.open(member, release, is_canary).and_then(|()| {
+            let store = &self.members[&member].store;
+            let started = until("a start", || {
                 store.catch_up().map(|it| it.then_some(())).transpose()
-            })
-            .map_err(|it| it.to_string())
+            });
+            started.map_err(|it| it.to_string())
         });
-        match (started, self.family.change) {
-            (Ok(()), change) => assert!(
-                change != Change::Wrong || release == 0,
-                "a wrong release has started"
+        if let Some(backup) = backup {
+            assert_eq!(
+                (program.accepts)(&backup),
+                started.is_ok(),
+                "the check of a backup has not predicted {started:?}"
+            );
+        }
+        let is_wrong = matches!(self.family.change, Change::Wrong) && release == 1;
+        match started {
+            Ok(()) if is_wrong => panic!("a wrong release has started"),
+            // A journal lists a build during its start.
+            Ok(()) if self.logs.members() == 1 => self.note_lead(member),
+            Ok(()) => {}
+            Err(_) if is_too_old => self.restart(
+                member,
+                self.releases
+                    .iter()
+                    .position(|it| it.format >= self.format)
+                    .unwrap(),
+                false,
             ),
-            (Err(refusal), Change::Wrong) if release == 1 => {
+            Err(refusal) if is_wrong => {
                 assert!(refusal.contains("would lose or misread"), "{refusal}");
-                self.restart(member, 0);
+                self.restart(member, 0, false);
             }
-            (Err(_), Change::Declared { .. }) if release < self.newest => self.restart(member, 1),
-            (Err(refusal), _) => panic!("release {release} is refused: {refusal}"),
+            Err(refusal) => {
+                self.members.remove(&member);
+                self.follow_advice(member, release, &refusal);
+                self.counts.advised += 1;
+                self.restart(member, release, is_canary);
+            }
         }
     }
 
-    /// Waits until all members have caught up, and a leader knows them all.
+    /// Only a start checks for a needed rewrite. So before the last release, a cluster leaves the first one and its backups behind.
+    fn keep_within_two_releases(&mut self, release: usize) {
+        let applies = matches!(self.family.change, Change::NeedsRewrite) && self.logs.members() > 1;
+        if applies && release == 2 && self.oldest == 0 {
+            self.oldest = 1;
+            self.roll_out(1);
+            self.write(0, false);
+        }
+        if applies && release == 2 && self.backup.is_some() {
+            self.backup = None;
+        }
+    }
+
+    fn follow_advice(&mut self, member: usize, release: usize, refusal: &str) {
+        let last = self.releases.len() - 1;
+        let setting = refusal.split("STATEHOUSE_KEEP_FIELDS='").nth(1);
+        let may_lack_fields =
+            matches!(self.family.change, Change::Unordered) || release < self.newest;
+        match (self.family.change, setting) {
+            (Change::Draft(corrections), _)
+                if release == last && self.releases[last].format == 2 =>
+            {
+                let correction = corrections
+                    .iter()
+                    .find(|(advice, _)| refusal.contains(advice));
+                self.releases[last] = correction.expect(refusal).1;
+            }
+            (Change::NeedsRewrite, _)
+                if release > 0 && refusal.contains("`rewrite job` and `compact`") =>
+            {
+                let other = if release == last { last - 1 } else { last };
+                self.restart(member, other, false);
+                self.roll_out(other);
+                self.rewrite();
+                self.members.keys().for_each(|it| self.logs.compact(*it));
+            }
+            (_, Some(setting)) if may_lack_fields && !self.have_led.contains(&release) => {
+                let fields = Vec::from_iter(
+                    setting
+                        .split('\'')
+                        .next()
+                        .unwrap()
+                        .split(',')
+                        .map(str::to_owned),
+                );
+                assert_ne!(
+                    self.kept_fields.insert(release, fields.clone()),
+                    Some(fields),
+                    "{refusal}"
+                );
+            }
+            _ => panic!("release {release} is refused: {refusal}"),
+        }
+    }
+
+    fn roll_out(&mut self, release: usize) {
+        for member in 0..self.logs.members() {
+            if self
+                .members
+                .get(&member)
+                .is_none_or(|it| it.release != release || it.is_canary)
+            {
+                self.restart(member, release, false);
+            }
+        }
+    }
+
+    /// Waits until all members have caught up, and a leader knows them all. A canary must hand over if that lets more writes pass.
     fn leader(&self) -> usize {
         until("a leader", || {
-            let mut members = self.members.iter();
-            let has_caught_up = |(member, (_, store)): (_, &(_, Box<dyn Running>))| {
-                store
+            let has_caught_up = |(id, member): (_, &Member)| {
+                member
+                    .store
                     .catch_up()
-                    .unwrap_or_else(|failure| panic!("member {member} has stopped: {failure}"))
+                    .unwrap_or_else(|failure| panic!("member {id} has stopped: {failure}"))
             };
-            members.clone().all(has_caught_up).then_some(())?;
-            let (leader, (_, store)) = members.find(|(_, (_, store))| store.leads())?;
-            let Some(cluster) = store.cluster() else {
-                return Some(*leader);
+            self.members.iter().all(has_caught_up).then_some(())?;
+            let (id, leader) = self.members.iter().find(|(_, it)| it.store.leads())?;
+            let Some(cluster) = leader.store.cluster() else {
+                return Some(*id);
             };
+            let is_freer = |it: &Member| {
+                !it.is_canary && self.release_of(it).format == self.release_of(leader).format
+            };
+            let must_hand_over = leader.store.has_problem(ProblemKind::CanaryLeads)
+                && self.members.values().any(is_freer);
             let programs = cluster.other_programs();
             let mut ids = self
                 .members
                 .values()
-                .filter_map(|(_, it)| Some(it.cluster()?.stats().id));
+                .filter_map(|it| Some(it.store.cluster()?.stats().id));
             let is_known = |id| {
                 id == cluster.stats().id || programs.iter().any(|it| it.id == id && it.is_running)
             };
-            ids.all(is_known).then_some(*leader)
+            (ids.all(is_known) && !must_hand_over).then_some(*id)
         })
     }
 
-    fn objects(&self, member: usize) -> Objects {
-        self.members[&member].1.objects()
+    fn release_of(&self, member: &Member) -> Release {
+        self.releases[member.release]
     }
 
-    fn write(&mut self, id: u8) {
+    fn objects(&self, member: usize) -> Objects {
+        self.members[&member].store.objects()
+    }
+
+    fn empty(&mut self, id: u8) {
+        if self.truth.facts.contains_key(&id) {
+            self.write(id, true);
+        }
+    }
+
+    fn write(&mut self, id: u8, deletes: bool) {
         let leader = self.leader();
+        let release = self.release_of(&self.members[&leader]);
         let old = self.objects(leader).remove(&id);
-        let deletes = old.is_some() && self.dice.below(12) == 0;
-        let carries = old.as_ref().is_some_and(|(_, seen)| {
-            self.truth.facts[&id]
-                .keys()
-                .any(|it| !seen.contains_key(it))
-        });
+        let seen = old.clone().unwrap_or_default().1;
+        println!("member {leader} writes {id}, deletes: {deletes}");
+        (self.dice.has_moved, self.dice.has_unset) = (false, false);
         let written = self.members[&leader]
-            .1
+            .store
             .write(id, (!deletes).then_some(&mut self.dice));
-        if let Err(TransactionError::Rejected(error)) = &written {
-            assert!(error.to_string().contains("of another release"), "{error}");
-            self.counts.refused += 1;
+        if let Err(error) = &written {
+            self.check_refusal(leader, id, &seen, error);
         }
         // An outcome that is unknown is decided once a leader has answered a read.
         self.leader();
@@ -199,45 +354,92 @@ impl History<'_> {
         if new == old {
             return assert!(written.is_err(), "a write has no effect");
         }
-        self.counts.carried += u32::from(carries && !deletes);
+        self.counts.carried +=
+            u32::from(!deletes && !self.truth.hidden(id, &release, &seen).is_empty());
         match new {
             None => drop(self.truth.facts.remove(&id)),
-            Some((_, new)) => self.replace_facts(leader, id, &old.unwrap_or_default().1, new),
+            Some((_, new)) => self.truth.replace(id, &release, &seen, new),
         }
         self.note_commit(leader, 1);
     }
 
-    /// A write replaces the facts that its release sees. A struct that it removes takes the others along.
-    fn replace_facts(&mut self, leader: usize, id: u8, old: &Facts, new: Facts) {
-        let drops =
-            self.family.change == Change::Declared { drops: true } && self.members[&leader].0 == 1;
-        let truth = self.truth.facts.entry(id).or_default();
-        for path in old.keys().filter(|path| !new.contains_key(*path)) {
-            truth.retain(|it, _| !(it == path || (path.ends_with('/') && it.starts_with(path))));
+    /// A write may fail only for the sake of another release, because the leader has changed, or if it moves a value that it cannot see.
+    fn check_refusal(
+        &mut self,
+        leader: usize,
+        id: u8,
+        seen: &Facts,
+        error: &TransactionError<WriteError>,
+    ) {
+        let leader = &self.members[&leader];
+        match error {
+            TransactionError::Rejected(error) => {
+                let text = error.to_string();
+                let mut hidden = self
+                    .truth
+                    .hidden(id, &self.release_of(leader), seen)
+                    .into_iter();
+                let is_named = |path: &str| {
+                    text.contains(&format!(
+                        ".{}` of another release",
+                        path.rsplit('/').next().unwrap()
+                    ))
+                };
+                assert!(
+                    hidden.any(|(path, _)| is_named(path)),
+                    "the object has no such value: {text}"
+                );
+                // An unknown entry beside a flattened field may belong to that field.
+                let is_flattened = SHAPES[self.dice.shape] == "Flattened";
+                assert!(
+                    self.dice.has_moved || (self.dice.has_unset && is_flattened),
+                    "the write moves nothing: {text}"
+                );
+                self.counts.refused += 1;
+            }
+            TransactionError::Aborted(AbortReason::FirstWrite { member: None, .. }) => {
+                assert!(leader.is_canary);
+                assert!(
+                    leader.store.has_problem(ProblemKind::CanaryLeads) || !leader.store.leads()
+                );
+            }
+            _ => assert!(self.logs.members() > 1, "{error}"),
         }
-        truth.retain(|it, _| !drops || new.contains_key(it));
-        truth.extend(new);
     }
 
-    /// Takes the leader's records for the truth, of which at most `changed` may be new.
     fn note_commit(&mut self, leader: usize, changed: usize) {
-        let (release, store) = &self.members[&leader];
-        let records = records(&store.save());
-        let new = records.iter().filter(|it| !self.truth.records.contains(it));
-        assert!(new.count() <= changed, "a write has changed other records");
-        (self.truth.records, self.newest) = (records, self.newest.max(*release));
+        self.truth
+            .take_records(&self.members[&leader].store.save(), changed);
+        self.format = self.format.max(self.truth.highest_format());
+        self.note_lead(leader);
+    }
+
+    fn note_lead(&mut self, leader: usize) {
+        let leader = &self.members[&leader];
+        self.have_led.insert(leader.release);
+        if !leader.is_canary {
+            self.truth.add_defaults(leader.store.objects());
+        }
+        // A default counts only once its release is no canary.
+        if !(leader.is_canary && matches!(self.family.change, Change::NeedsRewrite)) {
+            self.newest = self.newest.max(leader.release);
+        }
     }
 
     fn rewrite(&mut self) {
         let leader = self.leader();
-        let before = self.objects(leader);
-        self.members[&leader].1.rewrite();
+        println!("member {leader} rewrites");
+        let (before, release) = (
+            self.objects(leader),
+            self.release_of(&self.members[&leader]),
+        );
+        self.members[&leader].store.rewrite();
         self.leader();
         let mut changed = 0;
         for (id, (version, facts)) in self.objects(leader) {
             assert_eq!(facts, before[&id].1, "a rewrite has changed a value");
             if version != before[&id].0 {
-                self.replace_facts(leader, id, &before[&id].1, facts);
+                self.truth.replace(id, &release, &before[&id].1, facts);
                 changed += 1;
             }
         }
@@ -246,79 +448,66 @@ impl History<'_> {
         }
     }
 
+    fn save(&mut self, member: usize) {
+        println!("member {member} saves");
+        self.backup = Some(Backup {
+            bytes: self.members[&member].store.save(),
+            truth: self.truth.clone(),
+            is_imported: false,
+        });
+    }
+
+    fn export_and_import(&mut self, member: usize) {
+        println!("member {member} exports and imports");
+        let release = self.release_of(&self.members[&member]);
+        let bytes = (release.export_and_import)(&self.members[&member].store.save());
+        let mut truth = self.truth.clone();
+        for (id, (_, facts)) in self.objects(member) {
+            truth.replace(id, &release, &facts.clone(), facts);
+        }
+        truth.take_records(&bytes, usize::MAX);
+        if matches!(self.family.change, Change::Wrong) {
+            assert!(
+                !(self.releases[1].accepts)(&bytes),
+                "an imported backup guards nothing"
+            );
+        }
+        self.backup = Some(Backup {
+            bytes,
+            truth,
+            is_imported: true,
+        });
+    }
+
     fn restore(&mut self) {
-        let Some((saved, truth)) = &self.backup else {
+        let leader = self.leader();
+        let Some(backup) = &self.backup else {
             return;
         };
-        let store = &self.members[&self.leader()].1;
+        println!("member {leader} restores");
+        let store = &self.members[&leader].store;
         let epoch = store.epoch();
-        store.restore(saved);
+        store.restore(&backup.bytes);
         self.leader();
-        if store.epoch() != epoch {
-            self.truth = truth.clone();
+        if store.epoch() == epoch {
+            return;
         }
+        self.truth = backup.truth.clone();
+        if backup.is_imported || matches!(self.family.change, Change::Unordered) {
+            // The backup may have fields that a release has not met under its list.
+            self.have_led.clear();
+        }
+        self.note_commit(leader, 0);
     }
 
     fn check(&self) {
         self.leader();
-        for (member, (release, store)) in &self.members {
-            let (objects, records) = (store.objects(), records(&store.save()));
-            assert!(
-                records == self.truth.records,
-                "member {member} with release {release} has other records"
+        for member in self.members.values() {
+            self.truth.check(
+                &*member.store,
+                &self.release_of(member),
+                member.keeps_fields,
             );
-            assert!(objects.keys().eq(self.truth.facts.keys()));
-            for (((id, truth), (_, seen)), record) in
-                self.truth.facts.iter().zip(objects.values()).zip(&records)
-            {
-                for (path, value) in seen {
-                    let expected = truth.get(path).unwrap_or(&0);
-                    assert_eq!(
-                        value, expected,
-                        "release {release} misreads {path} of object {id}"
-                    );
-                }
-                for (path, value) in truth.iter().filter(|(_, value)| **value >= FRESH_MIN) {
-                    let is_stored = record
-                        .array_windows()
-                        .any(|bytes| *bytes == value.to_be_bytes());
-                    assert!(is_stored, "{path} of object {id} is lost");
-                }
-            }
         }
-    }
-}
-
-/// Returns the frames of the jobs in a small checkpoint. See `store-core/src/saved/mod.rs`.
-fn records(saved: &[u8]) -> Vec<Vec<u8>> {
-    fn number(from: &mut &[u8]) -> usize {
-        let digit = usize::from(*from.split_off_first().unwrap());
-        if digit < 0x80 {
-            digit
-        } else {
-            digit - 0x80 + (number(from) << 7)
-        }
-    }
-    let (len, rest) = saved[saved_header::SIZE..].split_first_chunk().unwrap();
-    let (mut frame, mut records) = (&rest[4..][..u32::from_le_bytes(*len) as usize], Vec::new());
-    while let [0xff, len, rest @ ..] = frame {
-        let (table, mut rest) = rest.split_at(usize::from(*len));
-        let (_format, body_len) = (number(&mut rest), number(&mut rest));
-        let record = frame
-            .split_off(..frame.len() - rest.len() + body_len)
-            .unwrap();
-        records.extend((table == b"job").then(|| record.to_vec()));
-    }
-    records
-}
-
-pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + Duration::from_mins(1);
-    loop {
-        if let Some(result) = attempt() {
-            return result;
-        }
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
-        thread::sleep(Duration::from_millis(5));
     }
 }

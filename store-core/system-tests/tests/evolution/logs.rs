@@ -1,7 +1,8 @@
 //! The three logs, as an operator handles them.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use proposer::{MemberId, Proposer};
 use proposer_journal::{Journal, JournalOptions};
@@ -9,7 +10,6 @@ use proposer_postgres::Postgres;
 use proposer_raft::{InProcess, Raft, RaftOptions, Storage};
 use tempfile::TempDir;
 
-use crate::history::until;
 use crate::site::Site;
 
 /// Each method acts on the log that was last opened for a member.
@@ -143,5 +143,16 @@ impl Logs for Instances {
     fn hand_over(&self, leader: usize) {
         let cluster = self.1[leader].as_ref().unwrap().cluster().unwrap();
         _ = cluster.as_instances().unwrap().hand_over();
+    }
+}
+
+pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+    let deadline = Instant::now() + Duration::from_mins(1);
+    loop {
+        if let Some(result) = attempt() {
+            return result;
+        }
+        assert!(Instant::now() < deadline, "waited in vain for {what}");
+        thread::sleep(Duration::from_millis(5));
     }
 }

@@ -1,5 +1,6 @@
 //! Seeded histories of rollouts and rollbacks, on each log. Members start with any release, write, compact, miss entries, change leaders and
-//! restore backups. The oracle in `history.rs` checks that no value is lost or misread, and that no record changes outside of the log.
+//! restore backups. `truth.rs` checks that no value is lost or misread, and that no record changes outside of the log. `history.rs` checks
+//! that a correct program starts, writes and keeps running, and that the advice of a refusal works. `stories` has single cases.
 //!
 //! The members run in real time, so a seed fixes only the operator's steps.
 #![cfg(unix)]
@@ -12,10 +13,13 @@ mod release;
 #[path = "../../../../proposer/postgres/tests/conformance/site.rs"]
 #[expect(dead_code, reason = "the other programs use the rest")]
 mod site;
+mod stories;
+mod truth;
+mod types;
 
 use proposer::testing::for_each_seed;
 
-use crate::families::families;
+use crate::families::{families, hotfixes};
 use crate::history::{Counts, run};
 use crate::logs::{Instances, Journals, Members};
 
@@ -25,15 +29,15 @@ const STRIDE: usize = 11;
 #[test]
 fn on_a_journal() {
     let command = "cargo test --workspace --test evolution on_a_journal";
-    for_each_seed(command, 2, |seed| {
+    for_each_seed(command, 1, |seed| {
         let mut counts = Counts::default();
         for family in &families() {
             run(family, &mut Journals::new(), seed, 80, &mut counts);
         }
-        // Refusing every write would pass the oracle, too.
+        println!("{counts:?}");
         assert!(
-            counts.carried > 20 && counts.carried > 2 * counts.refused,
-            "{counts:?}"
+            counts.carried > 20 && counts.advised > 0,
+            "the histories test too little: {counts:?}"
         );
     });
 }
@@ -50,6 +54,20 @@ fn on_three_members() {
     for_each_seed(command, 3, |seed| {
         run(
             &family_of(seed),
+            &mut Members::new(),
+            seed,
+            40,
+            &mut Counts::default(),
+        );
+    });
+}
+
+#[test]
+fn with_hotfixes_on_three_members() {
+    let command = "cargo test --workspace --test evolution with_hotfixes";
+    for_each_seed(command, 1, |seed| {
+        run(
+            &hotfixes(),
             &mut Members::new(),
             seed,
             40,

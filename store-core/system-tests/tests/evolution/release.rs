@@ -1,12 +1,16 @@
 //! A release, and a store that runs it, without their types.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
+use clap::Parser as _;
 use proposer::{AbortReason, Cluster, Epoch, Proposer, StartError, Version};
+use statehouse::cli::DataCommand;
 use store_core::{
-    Kind, Query, Read as _, Schema, Store, StoreOptions, TransactionError, WriteError,
+    Kind, ProblemKind, Query, Read as _, Schema, Store, StoreOptions, TransactionError, WriteError,
+    check_backup,
 };
 
 use crate::facts::{Dice, Facts, Part};
@@ -24,7 +28,13 @@ type Open = fn(Arc<dyn Proposer>, StoreOptions) -> Result<Box<dyn Running>, Star
 #[derive(Clone, Copy)]
 pub(crate) struct Release {
     pub(crate) open: Open,
-    pub(crate) kept_fields: &'static [&'static str],
+    /// Whether a backup passes its check.
+    pub(crate) accepts: fn(&[u8]) -> bool,
+    /// Exports a backup, and returns the backup that the import writes.
+    pub(crate) export_and_import: fn(&[u8]) -> Vec<u8>,
+    pub(crate) format: u32,
+    /// Whether it drops the field `b`.
+    pub(crate) drops: bool,
 }
 
 impl Release {
@@ -36,9 +46,30 @@ impl Release {
                     PhantomData,
                 )))
             },
-            kept_fields: &[],
+            accepts: |backup| check_backup::<S>(backup, None).is_ok(),
+            export_and_import: |backup| {
+                let dir = tempfile::tempdir().unwrap();
+                let [saved, export, imported] = ["saved", "export", "imported"]
+                    .map(|it| dir.path().join(it).display().to_string());
+                fs::write(&saved, backup).unwrap();
+                fs::write(&export, data::<S>(&["export", &saved]).unwrap()).unwrap();
+                data::<S>(&["import", &export, &imported]).unwrap();
+                fs::read(imported).unwrap()
+            },
+            format: O::FORMAT,
+            drops: false,
         }
     }
+}
+
+/// Runs a subcommand for stored data, and returns its output.
+pub(crate) fn data<S: Schema>(words: &[&str]) -> Result<String, String> {
+    let mut out = Vec::new();
+    let command = DataCommand::parse_from(["jobs"].iter().chain(words));
+    command
+        .run::<S>(&mut out)
+        .map_err(|error| error.to_string())?;
+    Ok(String::from_utf8(out).unwrap())
 }
 
 /// The version and the facts of each object.
@@ -48,6 +79,7 @@ pub(crate) trait Running {
     /// Waits until it has all that is committed. Returns `Ok(false)` while it cannot tell.
     fn catch_up(&self) -> Result<bool, AbortReason>;
     fn leads(&self) -> bool;
+    fn has_problem(&self, kind: ProblemKind) -> bool;
     fn cluster(&self) -> Option<&dyn Cluster>;
     fn epoch(&self) -> Epoch;
     fn objects(&self) -> Objects;
@@ -68,6 +100,10 @@ impl<S: Schema, O: Kind<S, Key = u8> + Row> Running for Typed<S, O> {
 
     fn leads(&self) -> bool {
         self.0.leading_term().is_some()
+    }
+
+    fn has_problem(&self, kind: ProblemKind) -> bool {
+        self.0.health().iter().any(|it| it.kind == kind)
     }
 
     fn cluster(&self) -> Option<&dyn Cluster> {

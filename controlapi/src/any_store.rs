@@ -36,7 +36,7 @@ where
     fn update<'a>(&'a self, transaction: Transaction<'a>) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
             let write = |tx: &mut WriteTx<'_, S>| Orchestration::write(tx, &mut *transaction);
-            self.update_async(write).await?;
+            self.update_mut_async(write).await?;
             Ok(())
         })
     }

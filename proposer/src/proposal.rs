@@ -219,6 +219,11 @@ pub enum AbortReason {
         /// A running member that would stop. `None` if the reason is that this member is a canary.
         member: Option<u64>,
     },
+    /// The transaction was begun within the closure of another one. Waiting for that one would be a deadlock.
+    #[error(
+        "a transaction was begun inside a transaction of the same store; make this change through the outer one"
+    )]
+    Nested,
 }
 
 impl AbortReason {

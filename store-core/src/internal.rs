@@ -10,6 +10,7 @@ pub use crate::commit::sweep::Sweep;
 pub use crate::commit::trace::COMMITS;
 pub use crate::saved::progress::Progress;
 pub use crate::schema::logged::payload;
+pub use crate::view::no_state::catch_no_state;
 
 /// Returns another handle of a store, for the schema that lists one of its tables: `S`, or a base of it.
 #[must_use]

@@ -39,8 +39,8 @@
 //!   is a linearizable read on any member.
 //! - **No state.** A replica has *no state* until it has joined its cluster and synchronized for the first time. Until then,
 //!   [`Store::follow`] and [`Store::wait_for`] wait; [`Store::try_view`], backups, pages and resumed watches fail; and a query on a
-//!   [`Store::view`] panics. [`Snapshot::has_state`] is no readiness check, because a restarted member has a state without a quorum. Use
-//!   [`Store::view_latest`] for that, as the probes of `store-inspect` do.
+//!   [`Store::view`] panics, unless it runs in a handler that `store-inspect` serves. [`Snapshot::has_state`] is no readiness check, because a
+//!   restarted member has a state without a quorum. Use [`Store::view_latest`] for that, as the probes of `store-inspect` do.
 //! - **Parallel recovery.** Up to nine threads decode a large checkpoint or a long log, and compute the keys of a large table. The state
 //!   and the first error are the same as with one thread. A small journal recovers on a single thread of its own.
 //! - **Back-pressure.** Writers wait at [`StoreOptions::in_flight_max`]. [`Store::update_async`] waits without blocking its thread.
@@ -198,7 +198,7 @@
 //! These are the differences:
 //!
 //! - **It cannot be flattened itself,** or be the only content of an internally tagged variant. Such a write is refused.
-//! - **An untagged enum cannot tell two stowed types apart,** and takes the first stowed variant. Give that enum a tag.
+//! - **An untagged enum cannot tell two stowed types apart,** so a write of any but the first is refused. Stow the whole enum.
 //! - **The order of a map is not part of the value.** `==` ignores it, and a flattened map loses it, as does any map that tells serde no
 //!   length. If the order matters, use a list.
 //! - **Equal values may have different bytes.** `new` sorts a `HashMap` and a `HashSet`, but not where serde hides them: behind `serde_as`,
@@ -390,7 +390,7 @@ pub use schema::tables::StateView;
 pub use store::Store;
 pub use store::backup::{Backup, BackupError, PendingBackup};
 pub use store::batch::{Batch, BatchError, BatchReport};
-pub use store::batch_each::{EachError, FailedItem, ItemError};
+pub use store::batch_each::{EachError, FailedItem, ItemError, MapError};
 #[cfg(feature = "stream")]
 pub use store::follow::{Follow, Followed};
 pub use store::health::Stats;

@@ -57,7 +57,7 @@ pub(crate) fn run<S: Schema>(
         (table.export)(state, &mut |lines| {
             encoded += lines.encoded.len();
             for (before, note) in lines.encoded.iter().take(LISTED_MAX - notes.len()) {
-                let note = note.replace(char::is_control, "\u{fffd}");
+                let note = note.replace(offline::is_unprintable, "\u{fffd}");
                 notes.push(format!("line {}: {note}", first_line + objects + before));
             }
             (sum, objects) = (sum.wrapping_add(lines.sum), objects + lines.objects);

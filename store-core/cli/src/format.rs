@@ -142,7 +142,7 @@ pub(crate) fn describe_fields(fields: &UnknownFields, heading: &str) -> String {
     }
     let mut text = format!("{heading}\n{:>10}  FIELD\n", "OBJECTS");
     for (field, objects) in fields.iter().take(LISTED_MAX) {
-        let field = field.replace(char::is_control, "\u{fffd}");
+        let field = field.replace(offline::is_unprintable, "\u{fffd}");
         _ = writeln!(text, "{objects:>10}  {field}");
     }
     if let more @ 1.. = fields.len().saturating_sub(LISTED_MAX) {

@@ -4,7 +4,6 @@
 //! objects get. So no client can hold that version, and a restore leaps above it.
 
 mod edits;
-mod mistake;
 
 mod content;
 

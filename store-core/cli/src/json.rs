@@ -1,5 +1,6 @@
 //! The JSON of one object: serde's form for a derived table, and base64 of the encoding for any other.
 
+use std::borrow::Cow;
 use std::io;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -12,6 +13,7 @@ use store_core::internal::offline;
 
 use crate::Result;
 use crate::format::GUARD;
+use crate::terminal::printable_json;
 
 pub(crate) trait Form<O> {
     /// Appends an object.
@@ -25,17 +27,30 @@ pub(crate) struct Encoded;
 
 /// Writes compact JSON, and notes the numbers that tools such as jq 1.6 change.
 #[derive(Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "two requests, and two findings"
+)]
 pub(crate) struct Numbers {
     /// Whether to write a whole float as an integer, as these tools do.
     pub(crate) retypes: bool,
+    /// Whether to look for `like_rounded`.
+    pub(crate) finds_rounded: bool,
     /// Whether there is an integer that a float may not hold.
     pub(crate) has_large_integer: bool,
     pub(crate) has_whole_float: bool,
+    /// The first integer that these tools would print for a large float.
+    pub(crate) like_rounded: Option<String>,
 }
 
 impl<O: Serialize + DeserializeOwned> Form<O> for Derived {
     fn write(object: &O, out: &mut Vec<u8>, numbers: &mut Numbers) -> Result {
-        Ok(object.serialize(&mut Serializer::with_formatter(out, numbers))?)
+        let start = out.len();
+        object.serialize(&mut Serializer::with_formatter(&mut *out, numbers))?;
+        if let Cow::Owned(escaped) = printable_json(str::from_utf8(&out[start..])?) {
+            out.splice(start.., escaped.into_bytes());
+        }
+        Ok(())
     }
 
     fn read(text: &[u8]) -> Result<O> {
@@ -67,7 +82,13 @@ pub(crate) fn read_base64(text: &[u8]) -> Result<Vec<u8>> {
 macro_rules! integers {
     ($($method:ident $type:ty),+) => {$(
         fn $method<W: io::Write + ?Sized>(&mut self, out: &mut W, value: $type) -> io::Result<()> {
-            self.has_large_integer |= u128::from(value.abs_diff(0)) >= u128::from(GUARD);
+            let size = u128::from(value.abs_diff(0));
+            self.has_large_integer |= size >= u128::from(GUARD);
+            if self.finds_rounded && size >= u128::from(GUARD - 1) && self.like_rounded.is_none() {
+                let text = value.to_string();
+                let is_float = text.parse().is_ok_and(|float: f64| float.to_string() == text);
+                self.like_rounded = is_float.then_some(text);
+            }
             CompactFormatter.$method(out, value)
         }
     )+};

@@ -97,8 +97,9 @@
 //!   was at that version. The other is a new order of a map's entries, as `jq -S` writes it, even if the type keeps that order. To give
 //!   such an object a new version, change a digit of the field `hash` in its line.
 //! - An export has no old values. So the rule for an update finds the edited object in the state, and no rule sees a deleted line.
-//! - An edited or added object must fit into one transaction. If your log has a larger `payload_bytes_max` than the default, pass it to
-//!   `import` as `--payload-bytes-max`. A line may have twice that size, or 64 MiB if that is more.
+//! - An edited or added object must fit into one transaction, and no line may have more values or bytes of `base64` than a transaction has
+//!   bytes. If your log has a larger `payload_bytes_max` than the default, pass it to `import` as `--payload-bytes-max`. A line may have
+//!   twice that size, or 64 MiB if that is more.
 //! - An object with more than 64 MiB of JSON or 127 levels is in base64. The state must fit in memory.
 //! - A table without `#[derive(Object)]` appears as base64 of its encoding. An object may count as edited if the order of its encoding
 //!   varies: with a nested `HashSet`, or with a `HashMap` in such a table.
@@ -130,7 +131,7 @@
 //! | `status [--json]` | Shows the version, the epoch, the size of the state and the log, the last checkpoint, the members with their builds and formats, the unknown fields that this member keeps, and each problem that `Store::health` returns, with advice. It needs no quorum. | yes |
 //! | `backup FILE [--allow-stale]` | Saves a backup, and prints its version and epoch. The command writes the file, and `-` means standard output; the report then goes only to a terminal. It replaces no better file (`docs/operations/backups.md`), and no symbolic link or device. | yes |
 //! | `backup --dir DIR --keep COUNT` | Adds a backup to a directory, and removes those of the same epoch with the lowest versions. If your program has a global `--dir` or `--keep`, the flag here is called `--backup-dir` or `--backup-keep`. | yes |
-//! | `restore FILE [--yes]` | Shows the backup's epoch, version and counts beside the current ones, and the fields that this program does not read. With `--yes`, it then restores the backup, and otherwise it fails. `-` means standard input. `--key-file` names a key other than the log's. A follower names the leader. | yes |
+//! | `restore FILE [--yes]` | Shows the backup's epoch, version and counts beside the current ones, how many objects it would create, change and delete with the first keys, and the fields that this program does not read. With `--yes`, it then restores the backup, and otherwise it fails. `-` means standard input. `--key-file` names a key other than the log's. A follower names the leader. | yes |
 //! | `compact` | Saves a checkpoint, and removes the log before it. On PostgreSQL, only the leader does that. A program that opens an `AdminSocket` by itself must give it the log. | yes |
 //! | `rewrite TABLE` | Calls `Store::rewrite`, which stores old records anew (`docs/library/changing-tables.md`). | yes |
 //! | `member add ID ADDRESS` | Calls `Raft::add_member`. | no |
@@ -157,11 +158,14 @@
 //! | command | what it does |
 //! |---|---|
 //! | `get TABLE KEY`, `list TABLE` | Prints objects as JSON, **in plain text**. The read is linearizable, unless you add `--allow-stale`. |
-//! | `history TABLE KEY` | Shows each version that the log or the memory still has, with its time in UTC and its changed fields. A deletion has no time. |
-//! | `put TABLE FILE [--yes]` | Replaces the object that has the version in the file's `meta`, or creates one if that is 0. The file may have 24 MiB. |
-//! | `delete TABLE KEY [--yes --if-version N]` | Deletes an object with its cascade, in one transaction. |
+//! | `history TABLE KEY` | Shows each version that the log or the memory still has, with its time in UTC and its changed fields. If the receipt of its command is still there, it also names the request and the caller. Without a receipt, a deletion has no time, and neither has a rewrite. |
+//! | `put TABLE FILE [--yes]` | Replaces the object that has the version in the file's `meta`, or creates one if that is 0. The file has the output of `get`, or a line of an export, in at most 24 MiB. |
+//! | `delete TABLE KEY [--yes --if-version N [--if-cascade COUNT]]` | Deletes an object with its cascade, in one transaction. It fails unless the cascade has that many objects, or none without the flag. |
 //!
 //! - They need a table with `#[derive(Object)]`. `put` refuses an unknown field, and ignores the times in `meta`.
+//! - An object has the form and the guards of an export. A guard is a further member, `$guard` or `$float_guard`, and only an object that
+//!   needs one has it. If JSON cannot represent an object, it has only the members `$debug` and `$base64`, and `put` refuses an edit.
+//! - Without a guard, `put` refuses an integer from 2^53 on whose digits are those of a rounded one.
 //! - A change first shows its difference, and is tried on the leader. Without `--yes`, it then fails.
 //! - A follower forwards the change to the leader's `Commands`. A leader of another build refuses it if it would read the object
 //!   differently.
@@ -191,6 +195,7 @@ mod input;
 mod json;
 mod lines;
 mod memory;
+mod mistake;
 mod place;
 mod prefix;
 mod progress;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use proposer::Version;
+use serde_json::value::RawValue;
 use store_core::__private::messagepack::content_hash;
 use store_core::internal::json_fields::{self, Refused};
 use store_core::internal::offline::{self, Decoded};
@@ -14,7 +15,7 @@ use crate::Result;
 use crate::format::{GUARD, Line, VALUE_BYTES_MAX};
 use crate::json::{Encoded, Form, Numbers, read_base64, write_base64};
 
-const TOOLS: &str = "edit the export with jq 1.7 or later, or with a text editor";
+const TOOLS: &str = "edit it with jq 1.7 or later, or with a text editor";
 const EDITED_BESIDE_BASE64: &str = "the line has `base64`, which would replace its edited `object`; to keep your edit, remove `base64`, \
     which loses the stored fields that `object` does not show";
 
@@ -46,6 +47,13 @@ pub(crate) struct Imported {
     pub(crate) origin: Option<u64>,
     /// Its name, if it is edited or new.
     pub(crate) edited: Option<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the object takes at least {bytes} bytes, but a transaction has at most {max}; shorten it")]
+struct TooLarge {
+    bytes: usize,
+    max: usize,
 }
 
 /// The encoding of an object as its JSON shows it.
@@ -114,11 +122,8 @@ fn write_json<O: Object, F: Form<O>>(
     /// More than the guards and the hash take.
     const END_BYTES: usize = 100;
     out.extend(br#""object":"#);
-    let (start, mut numbers) = (out.len(), Numbers::default());
-    F::write(object, out, &mut numbers)?;
-    if !offline::encodes_like(&F::read(&out[start..])?, shown.bytes) {
-        return Err("a value would change, such as a float that is not finite".into());
-    }
+    let start = out.len();
+    let guards = write_exact::<O, F>(object, shown.bytes, out)?;
     if shown.is_renewed || whole.is_some() {
         // Another release has written the object, and JSON shows only what this one knows of it.
         let hash = json_hash(&out[start..])?;
@@ -128,28 +133,46 @@ fn write_json<O: Object, F: Form<O>>(
     if out.len() - line + END_BYTES > VALUE_BYTES_MAX {
         return Err(format!("its line would exceed {} MiB", VALUE_BYTES_MAX >> 20).into());
     }
+    for (name, value) in guards {
+        write!(out, r#","{name}":{value}"#)?;
+    }
+    Ok(())
+}
+
+/// Appends the JSON of an object, and returns the guards that it needs, by name. Fails unless that JSON is read as this encoding.
+pub(crate) fn write_exact<O: Object, F: Form<O>>(
+    object: &O,
+    encoding: &[u8],
+    out: &mut Vec<u8>,
+) -> Result<Vec<(&'static str, String)>> {
+    let (start, mut numbers, mut guards) = (out.len(), Numbers::default(), Vec::new());
+    F::write(object, out, &mut numbers)?;
+    if !offline::encodes_like(&F::read(&out[start..])?, encoding) {
+        return Err("a value would change, such as a float that is not finite".into());
+    }
     if numbers.has_large_integer {
-        write!(out, r#","guard":{GUARD}"#)?;
+        guards.push(("guard", GUARD.to_string()));
     }
     if numbers.has_whole_float {
         let mut retyped = Vec::new();
         numbers.retypes = true;
         F::write(object, &mut retyped, &mut numbers)?;
-        if !is_read_as::<O, F>(&retyped, shown.bytes) {
-            out.extend(br#","float_guard":1.0"#);
+        if !is_read_as::<O, F>(&retyped, encoding) {
+            guards.push(("float_guard", "1.0".to_owned()));
         }
     }
-    Ok(())
+    Ok(guards)
 }
 
 fn is_read_as<O: Object, F: Form<O>>(text: &[u8], encoding: &[u8]) -> bool {
     F::read(text).is_ok_and(|read| offline::encodes_like(&read, encoding))
 }
 
-pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
+/// Returns the object of a line, and the bytes of its `base64`. It decodes nothing that no transaction could hold.
+pub(crate) fn read_object<O: Object, F: Form<O>>(
     line: &Line<'_>,
-    stamp: &Stamp,
-) -> Result<Imported> {
+    payload_bytes_max: usize,
+) -> Result<(O, Option<Vec<u8>>)> {
     if line.guard.is_some_and(|guard| guard != GUARD) {
         return Err(
             format!("a tool has rounded the large integers of this object; {TOOLS}").into(),
@@ -169,6 +192,17 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         .base64
         .map(|it| read_base64(it.get().as_bytes()))
         .transpose()?;
+    // Each value takes at least a byte of a transaction, but hundreds in memory.
+    let given = line.object.map_or("", RawValue::get).as_bytes();
+    let values = if given.len() > payload_bytes_max {
+        json_fields::count_values(given)
+    } else {
+        0
+    };
+    check_size(
+        values.max(record.as_ref().map_or(0, Vec::len)),
+        payload_bytes_max,
+    )?;
     let object = match (line.object, &record) {
         (Some(given), None) => read_json::<O, F>(given.get().as_bytes())?,
         (None, Some(record)) => offline::decode(record)?,
@@ -185,6 +219,29 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
         }
         (None, None) => return Err("a line needs either `object` or `base64`".into()),
     };
+    Ok((object, record))
+}
+
+/// Refuses an object that takes at least this many bytes, if no transaction could hold it.
+pub(crate) fn check_size(bytes: usize, max: usize) -> Result {
+    if bytes > max {
+        return Err(TooLarge { bytes, max }.into());
+    }
+    Ok(())
+}
+
+pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
+    line: &Line<'_>,
+    stamp: &Stamp,
+) -> Result<Imported> {
+    import::<S, O, F>(line, stamp).map_err(|error| match error.downcast::<TooLarge>() {
+        Ok(error) => format!("{error}, or give `--payload-bytes-max` the limit of your log").into(),
+        Err(other) => other,
+    })
+}
+
+fn import<S: Schema, O: Object, F: Form<O>>(line: &Line<'_>, stamp: &Stamp) -> Result<Imported> {
+    let (object, record) = read_object::<O, F>(line, stamp.payload_bytes_max)?;
     let mut bytes = Vec::with_capacity(line.object.map_or(0, |it| it.get().len()));
     offline::encode_checked(&object, &mut bytes)?;
     let fingerprint = offline::fingerprint(&object, &bytes);
@@ -197,7 +254,7 @@ pub(crate) fn read<S: Schema, O: Object, F: Form<O>>(
     let object = match recorded {
         _ if is_edited => stamped::<S, O>(object, recorded.as_ref(), stamp)?,
         Some(recorded) => recorded,
-        None => offline::unchanged::<S, O>(object).into(),
+        None => offline::unchanged::<S, O>(Arc::new(object)).into(),
     };
     Ok(Imported {
         object,
@@ -223,18 +280,8 @@ fn stamped<S: Schema, O: Object>(
         Some(recorded) => offline::replacing(recorded, new)?,
         None => new.into(),
     };
-    let (bytes, max) = (
-        Event::Deleted(stored.object().clone()).encoded_len(),
-        stamp.payload_bytes_max,
-    );
-    if bytes > max {
-        return Err(format!(
-            "{} takes {bytes} bytes, but a transaction has at most {max}, so the store could not change it; shorten it, \
-             or give `--payload-bytes-max` the limit of your log",
-            offline::name(&object)
-        )
-        .into());
-    }
+    let deletion = Event::Deleted(stored.object().clone());
+    check_size(deletion.encoded_len(), stamp.payload_bytes_max)?;
     Ok(stored)
 }
 
@@ -246,7 +293,7 @@ fn json_hash(text: &[u8]) -> Result<String> {
     Ok(format!("{hash:032x}"))
 }
 
-pub(crate) fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {
+fn read_json<O: Object, F: Form<O>>(given: &[u8]) -> Result<O> {
     let (object, mut kept) = (F::read(given)?, Vec::with_capacity(given.len()));
     F::write(&object, &mut kept, &mut Numbers::default())?;
     json_fields::check(given, &kept, Refused::All, &|text| {

@@ -2,11 +2,15 @@
 //!
 //! | module | |
 //! |---|---|
+//! | `bare` | prints and reads an object with the guards of an export |
 //! | `form` | converts the objects and the keys of a table from and to JSON |
 //! | `difference` | shows which fields differ between two objects |
+//! | `cause` | names the command that has made a version |
 //! | `history` | reads the versions of an object from the log |
 //! | `change` | checks a change, and has the leader make it |
 
+mod bare;
+mod cause;
 mod change;
 mod difference;
 mod form;
@@ -15,9 +19,9 @@ mod history;
 use std::io::Write;
 
 use serde::{Deserialize, Serialize};
-use store_core::internal::correction;
 use store_core::{DynObject, Schema, Snapshot, Store};
 
+use self::change::Confirmation;
 use self::form::Form;
 use crate::Result;
 
@@ -49,6 +53,8 @@ pub(crate) enum Action {
     Delete {
         key: String,
         if_version: Option<u64>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        if_cascade: Option<usize>,
         is_confirmed: bool,
     },
 }
@@ -63,7 +69,7 @@ pub(crate) fn answer<S: Schema>(
     match &request.action {
         Action::Get { key, allow_stale } => {
             let object = stored(form, &view(store, *allow_stale)?, key)?;
-            Ok(writeln!(out, "{}", form.pretty(&object)?)?)
+            Ok(writeln!(out, "{}", (form.pretty)(&object)?)?)
         }
         Action::List { allow_stale } => (form.list)(&view(store, *allow_stale)?, out),
         Action::History { key, allow_stale } => {
@@ -72,24 +78,27 @@ pub(crate) fn answer<S: Schema>(
         Action::Put {
             object,
             is_confirmed,
-        } => {
-            let new = (form.read)(object)?;
-            change::put(
-                store,
-                &store.view_latest().wait()?,
-                form,
-                &new,
-                *is_confirmed,
-                out,
-            )
-        }
-        Action::Delete {
-            key,
+        } => change::put(
+            store,
+            &store.view_latest().wait()?,
+            form,
+            object,
+            *is_confirmed,
+            out,
+        ),
+        &Action::Delete {
+            ref key,
             if_version,
+            if_cascade,
             is_confirmed,
         } => {
             let old = stored(form, &store.view_latest().wait()?, key)?;
-            change::delete(store, form, &old, *if_version, *is_confirmed, out)
+            let flags = Confirmation {
+                if_version,
+                if_cascade: if_cascade.unwrap_or(0),
+                is_confirmed,
+            };
+            change::delete(store, form, &old, flags, out)
         }
     }
 }
@@ -105,7 +114,12 @@ fn view<S: Schema>(store: &Store<S>, allows_stale: bool) -> Result<Snapshot<S>> 
 }
 
 fn stored<S: Schema>(form: &Form<S>, state: &Snapshot<S>, key: &str) -> Result<DynObject> {
-    let object = correction::get(state, form.ordinal, &form.key(key)?);
-    let table = form.table;
-    Ok(object.ok_or_else(|| format!("table `{table}` has no object with the key `{key}`; `list` shows all, and `history` a deletion"))?)
+    let (key, table) = (form.key(key), form.table);
+    form.get(state, &key).map_or_else(
+        || {
+            key.check()?;
+            Err(format!("table `{table}` has no object with the key `{}`; `list` shows all, and `history` a deletion", key.text).into())
+        },
+        Ok,
+    )
 }

@@ -1,7 +1,11 @@
 //! How a command ends, and how stored text reaches a terminal.
 
+use std::borrow::Cow;
+use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::process;
+
+use store_core::internal::offline::is_unprintable;
 
 use crate::Result;
 
@@ -22,5 +26,23 @@ pub(crate) fn report(result: Result) -> i32 {
 
 /// Replaces the characters that would control a terminal.
 pub(crate) fn printable(text: &str) -> String {
-    text.replace(|it: char| it.is_control() && it != '\n', "\u{fffd}")
+    text.replace(|it| is_unprintable(it) && it != '\n', "\u{fffd}")
+}
+
+/// Returns the same JSON, with an escape for each such character. `serde_json` escapes only those below a space.
+pub(crate) fn printable_json(json: &str) -> Cow<'_, str> {
+    const DELETE: u8 = 0x7f;
+    let is_raw = |it| is_unprintable(it) && it > ' ';
+    if json.bytes().max() < Some(DELETE) || !json.contains(is_raw) {
+        return json.into();
+    }
+    let mut text = String::with_capacity(json.len());
+    for it in json.chars() {
+        if is_raw(it) {
+            _ = write!(text, "\\u{:04x}", u32::from(it));
+        } else {
+            text.push(it);
+        }
+    }
+    text.into()
 }

@@ -6,7 +6,7 @@ use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, 
 use reqwest::{RequestBuilder, Response};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use store_service::internal::http_forms::{PROBLEM, Problem};
+use store_service::internal::http_forms::{CODE, PROBLEM, Problem};
 use tokio::time::timeout;
 
 use crate::client::Client;
@@ -15,7 +15,7 @@ use crate::error::{ClientError, place, printable};
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const EVENTS: &str = "text/event-stream";
 
-/// The statuses with which servers and proxies turn a request down without working on it.
+/// The statuses with which servers and proxies turn a request down. The error page of a proxy may have one, too, after the work was done.
 const REJECTIONS: [u16; 17] = [
     301, 302, 307, 308, 400, 401, 403, 404, 405, 406, 407, 411, 413, 414, 415, 422, 431,
 ];
@@ -36,6 +36,8 @@ pub(crate) struct Failed {
     /// The service's own account, if it has given one.
     pub(crate) problem: Option<Box<Problem<Box<RawValue>>>>,
     pub(crate) may_have_run: bool,
+    /// Whether the status says that the request was turned down, whoever has sent it.
+    pub(crate) is_turned_down: bool,
     pub(crate) prospect: Prospect,
     /// How long the server wants no further attempt.
     pub(crate) retry_after: Duration,
@@ -60,6 +62,7 @@ impl From<ClientError> for Failed {
             error,
             problem: None,
             may_have_run: true,
+            is_turned_down: false,
             prospect,
             retry_after: Duration::ZERO,
         }
@@ -133,6 +136,7 @@ impl Client {
         if status == 200 && kind == expected {
             return Ok(response);
         }
+        let is_of_service = response.headers().contains_key(CODE);
         let retry_after = retry_after(response.headers()).unwrap_or_default();
         let (url, phrase) = (place(response.url()), response.status().canonical_reason());
         let (mut problem, mut detail) = (
@@ -177,6 +181,7 @@ impl Client {
             _ => Prospect::AnotherServer,
         };
         let detail = printable(&detail);
+        let is_turned_down = is_rejected || status == TOO_MANY_REQUESTS;
         Err(Failed {
             error: ClientError::Status {
                 url,
@@ -185,7 +190,8 @@ impl Client {
                 detail,
             },
             problem,
-            may_have_run: !is_rejected && status != TOO_MANY_REQUESTS,
+            may_have_run: !(is_turned_down && is_of_service),
+            is_turned_down,
             prospect,
             retry_after,
         })

@@ -197,6 +197,13 @@ impl Client {
                 Some(Outcome::Applied) => return Err((Outcome::Applied, failed.error)),
                 Some(Outcome::NotApplied) => counted.into_iter().for_each(FirstUse::cancel),
                 None if !failed.may_have_run => counted.into_iter().for_each(FirstUse::cancel),
+                // No route runs a question that it turns down. So a wrong URL or token usually ends here.
+                None if asks && failed.is_turned_down => {}
+                // This may be the error page of a proxy whose server has died. One more round tells that from a wrong URL.
+                None if failed.is_turned_down && outcome != Outcome::Unknown => {
+                    outcome = Outcome::Unknown;
+                    failed.prospect = Prospect::Waiting;
+                }
                 // A route that ignores the header runs each attempt, so the question for a version leaves a doubt, too.
                 Some(Outcome::Unknown) | None => outcome = Outcome::Unknown,
             }

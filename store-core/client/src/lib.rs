@@ -32,8 +32,12 @@
 //! more round trip. An ID that was parsed from a text does not know its earlier uses, so the server protects those only within its retry
 //! window, which is 60 s by default.
 //!
-//! A proxy must pass the headers `statehouse-since` and `statehouse-maybe-retry` on, and must not repeat a `POST`. By default, nginx meets
-//! both conditions. A handwritten `PUT` route cannot make that check; the client then reports status 405 as `NotApplied`.
+//! Only a failed connect, or an answer with the header `statehouse-code`, proves that an attempt has not run. Each `HttpError` has that
+//! header. Any other error page may follow an applied command, so the client retries, and ends with `Unknown` if each server turns it down
+//! again. A wrong URL or token that already fails the question for a version ends with `NotApplied`.
+//!
+//! A proxy must pass on all headers whose names begin with `statehouse-`, and must not repeat a `POST`. By default, nginx meets both
+//! conditions. A handwritten `PUT` route cannot make that check; the client then reports status 405 as `NotApplied`.
 //!
 //! `Client::send_repeatable` is for messages that are harmless to repeat, such as heartbeats. It retries in the same way, but leaves no
 //! receipt, so the command may run several times. If the command changes nothing, it adds nothing to the log.

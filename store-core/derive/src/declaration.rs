@@ -89,6 +89,7 @@ impl<'a> Declaration<'a> {
             mistakes.check(encoding::check_order(&field.ty));
             mistakes.check(encoding::check_immutable(field));
             mistakes.check(encoding::check_flattened(field));
+            mistakes.check(encoding::check_zoned(field));
             for attribute in with_name(&field.attrs, "object") {
                 let needs = "`#[object(...)]` belongs before the struct; `#[index]` makes an index of this field";
                 mistakes.add(Error::new_spanned(attribute, needs));

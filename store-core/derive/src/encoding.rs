@@ -13,6 +13,8 @@ const NEVER_READ: &str = "the store would lose the value of this field; replace 
     clients a struct of its own. If it must not be stored, write `#[serde(skip)]`";
 const FLATTENED_OPTION: &str = "a flattened `Option` silently becomes `None` if a release cannot read its value; remove `flatten`. If the \
     table has data, also keep this struct as `Old` without `Object`, implement `From<Old>`, and add `#[object(format = 2, older(1 = Old))]`";
+const ZONED: &str = "a store with a `ZonedDateTime` does not open after the rules of its zone have changed; write `jiff::Timestamp`, which \
+    reads the same stored data, raise the table's format, and keep the zone's name in a `String`";
 
 /// Rejects a field whose encoding depends on more than its value.
 pub(crate) fn check_order(field: &Type) -> Result<()> {
@@ -40,6 +42,14 @@ pub(crate) fn check_immutable(field: &Field) -> Result<()> {
         )),
         None => Ok(()),
     }
+}
+
+/// Rejects a stored field that cannot be decoded once the machine has other rules for its time zone.
+pub(crate) fn check_zoned(field: &Field) -> Result<()> {
+    if key_type::mentions(&field.ty, "ZonedDateTime") && !is_skipped(&serde_options(&field.attrs)) {
+        return Err(Error::new_spanned(&field.ty, ZONED));
+    }
+    Ok(())
 }
 
 /// Rejects a flattened `Option`. serde makes it `None` after any error, so another release would misread it without noticing.

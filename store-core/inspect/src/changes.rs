@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use futures_util::StreamExt as _;
-use futures_util::future::{BoxFuture, Shared};
+use futures_util::future::{BoxFuture, Shared, select};
 use futures_util::stream::{self, BoxStream};
+use futures_util::{FutureExt as _, StreamExt as _};
 use store_core::{EventBatch, Follow, Followed, Position, Schema, Version};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -132,4 +132,9 @@ pub(crate) fn body<S: Schema>(
             Some((Ok::<_, !>(text), (source, message)))
         },
     ))
+}
+
+/// Returns a signal that completes with the first of two.
+pub(crate) fn either(one: Stop, other: BoxFuture<'static, ()>) -> Stop {
+    select(one, other).map(drop).boxed().shared()
 }

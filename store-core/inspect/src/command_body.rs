@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use futures_util::StreamExt as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use store_core::internal::json_fields::{self, Refused, is_permutation};
+use store_core::internal::json_fields::{self, Refused, count_values, is_permutation};
 use store_core::internal::offline::excerpt;
 use store_service::internal::http_forms::BAD_REQUEST;
 use tokio::time::timeout;
@@ -81,22 +81,6 @@ async fn collect(body: Body, max: usize) -> Result<Bytes, HttpError> {
 /// Closing a connection with unread bytes resets it. The client could then lose the refusal, and not know whether its command has run.
 async fn discard(mut rest: BodyDataStream) {
     while let Some(Ok(_)) = rest.next().await {}
-}
-
-/// Counts the values and the names within the outermost value. It only follows the punctuation; `serde_json` finds the errors.
-fn count_values(json: &[u8]) -> usize {
-    let mut bytes = json.iter().filter(|byte| !byte.is_ascii_whitespace());
-    let (mut count, mut is_string, mut is_due) = (0, false, false);
-    while let Some(byte) = bytes.next() {
-        count += usize::from(is_due && !b"]}".contains(byte));
-        is_due = !is_string && b"[{:,".contains(byte);
-        match byte {
-            b'\\' => _ = bytes.next(),
-            b'"' => is_string = !is_string,
-            _ => {}
-        }
-    }
-    count
 }
 
 fn too_large(max: usize, unit: &str) -> HttpError {

@@ -3,15 +3,16 @@
 use axum::Router;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{FromRequestParts, Path, Request};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodFilter, on, post};
 use serde::{Deserialize, Serialize};
 use store_core::{Committed, Kind, Version};
 use store_service::internal::http_forms::{
-    ASK, FOLLOWER, LEADER, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, ROLE, Reply, SINCE,
+    ASK, CODE, FOLLOWER, LEADER, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, ROLE, Reply, SINCE,
 };
-use store_service::internal::{latest_version, leads};
+use store_service::internal::{latest_version, leads, own_version};
 use store_service::{Commands, ContextCommand, Receipt, RequestId};
 
 use crate::error::{HttpError, UNREADABLE_REPLY, negotiate, wants_json};
@@ -23,6 +24,27 @@ const WITH_ID: MethodFilter = MethodFilter::POST.or(MethodFilter::PUT);
 #[derive(Deserialize)]
 struct Parameters {
     request_id: RequestId,
+}
+
+/// An extractor whose rejection proves to a client that its command has not run.
+struct Marked<E>(E);
+
+impl<E: FromRequestParts<T>, T: Sync> FromRequestParts<T> for Marked<E> {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, state: &T) -> Result<Self, Response> {
+        E::from_request_parts(parts, state)
+            .await
+            .map(Self)
+            .map_err(|rejection| {
+                let mut response = rejection.into_response();
+                response
+                    .headers_mut()
+                    .entry(CODE)
+                    .or_insert(HeaderValue::from_static("other"));
+                response
+            })
+    }
 }
 
 /// Returns the [route for commands](crate#commands), `POST /requests/ID`. Merge it into your routes, and add your authentication.
@@ -46,8 +68,8 @@ where
 {
     let of = move |caller: Caller| commands.for_caller(caller.as_ref());
     let also_of = of.clone();
-    let first = move |caller: Caller, path, request: Request| with_id(of(caller), path, request);
-    let second = move |caller: Caller, request: Request| without_id(also_of(caller), request);
+    let first = move |Marked(caller), path, request: Request| with_id(of(caller), path, request);
+    let second = move |Marked(caller), request: Request| without_id(also_of(caller), request);
     Router::new()
         .route(&path_with_id(), on(WITH_ID, first))
         .route(PATH_WITHOUT_ID, post(second))
@@ -108,8 +130,16 @@ where
         if headers.get(SINCE).is_some_and(|it| it == ASK) {
             return Err(HttpError::version_needed(latest_version(commands).await?));
         }
-        let known = since(headers)?
-            .map(|since| id.used_since(since.get(), headers.contains_key(MAYBE_RETRY)));
+        let since = since(headers)?;
+        // Such a version would vouch for any later attempt. But this member may only lag.
+        if let Some(since) = since.filter(|it| *it > own_version(commands)) {
+            let latest = latest_version(commands).await?;
+            if since > latest {
+                return Err(HttpError::version_unknown(since, latest));
+            }
+        }
+        let known =
+            since.map(|since| id.used_since(since.get(), headers.contains_key(MAYBE_RETRY)));
         reply(commands.send(known.as_ref().unwrap_or(id), command).await?)
     };
     respond(commands, result.await, headers)

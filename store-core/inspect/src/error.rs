@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::value::RawValue;
 use store_core::{NoState, PageError, Version, ViewError};
 use store_service::internal::http_forms::{
-    BAD_REQUEST, Outcome, PROBLEM, Problem, REFUSED, SINCE, UNREADABLE_REFUSAL,
+    BAD_REQUEST, CODE, Outcome, PROBLEM, Problem, REFUSED, SINCE, UNREADABLE_REFUSAL,
 };
 use store_service::{CommandError, InvalidRequestId, Refusal};
 
@@ -72,6 +72,23 @@ impl HttpError {
         error.with_outcome(Outcome::NotApplied)
     }
 
+    /// Returns the answer to a client that has sent a version which the store never had.
+    pub(crate) fn version_unknown(given: Version, latest: Version) -> Self {
+        let text = format!(
+            "the command was not run, because the store never had the version {given}; the header `{SINCE}` takes the number before the `@` \
+             of a position, which is now {latest}"
+        );
+        let mut error = Self::coded(StatusCode::PRECONDITION_FAILED, "version-unknown", text);
+        error.problem.since = Some(latest.get());
+        error.with_outcome(Outcome::NotApplied)
+    }
+
+    /// Returns the answer of routes that have an unusable setting, and logs that.
+    pub(crate) fn bad_setting(text: &str) -> Self {
+        tracing::error!("{text}");
+        Self::coded(StatusCode::INTERNAL_SERVER_ERROR, FAILED, text)
+    }
+
     pub(crate) fn unavailable() -> Self {
         let text = "cannot read the newest state: try again, or ask another member";
         Self::coded(StatusCode::SERVICE_UNAVAILABLE, UNAVAILABLE, text)
@@ -104,6 +121,8 @@ impl IntoResponse for HttpError {
             let challenge = HeaderValue::from_static("Bearer");
             response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
         }
+        let code = HeaderValue::from_str(&self.problem.code).expect("a code is a word");
+        response.headers_mut().insert(CODE, code);
         response.extensions_mut().insert(self);
         response
     }

@@ -7,19 +7,18 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
-use futures_util::future::select;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::Value;
-use store_core::internal::offline::{describe_query, is_one_scan};
-use store_core::{Kind, Object, Query, Read as _, Schema, Store, Watch};
+use store_core::internal::offline::{self, describe_query, is_one_scan};
+use store_core::{Kind, Object, Query, Read as _, Schema, Store};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::changes::Stop;
+use crate::changes::{Stop, either};
 use crate::encoders::{Encoders, blocking};
 use crate::error::HttpError;
-use crate::mirror::{Mirror, id_suffix};
+use crate::mirror::{IsAllowed, Mirror, id_suffix};
 use crate::output::{self, Show};
 use crate::page_token::Seal;
 use crate::query::{PageRequest, Secrecy};
@@ -42,6 +41,8 @@ pub struct Feed<O, S: Schema> {
     shows_key: fn(&O, &str) -> bool,
     revision: Option<u64>,
     stop: Stop,
+    is_allowed: Arc<IsAllowed>,
+    bad_secret: Option<HttpError>,
     encoders: Encoders,
 }
 
@@ -59,6 +60,8 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
             shows_key,
             revision: None,
             stop: pending().boxed().shared(),
+            is_allowed: Arc::new(|| true),
+            bad_secret: None,
             encoders: Encoders::new(),
         }
     }
@@ -76,14 +79,14 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
 
     /// Lets all servers with this secret read each other's [encrypted page tokens](crate#pages-of-a-mapped-feed), also after a restart.
     ///
-    /// # Panics
-    /// If the secret has fewer than 16 bytes.
+    /// If the secret has fewer than 16 bytes, this logs an error, and each page fails with it.
     pub fn page_secret(mut self, secret: impl AsRef<[u8]>) -> Self {
         let secret = secret.as_ref();
-        assert!(
-            secret.len() >= SECRET_BYTES_MIN,
+        let advice = format!(
             "the secret for page tokens needs at least {SECRET_BYTES_MIN} bytes; make one with `openssl rand -hex 32`"
         );
+        self.bad_secret =
+            (secret.len() < SECRET_BYTES_MIN).then(|| HttpError::bad_setting(&advice));
         self.seal = Some(Arc::new(Seal::new(secret)));
         self
     }
@@ -97,38 +100,46 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
 
     /// Lets a client that reconnects continue after its last event, on any member. By default, it gets the whole result again.
     ///
-    /// An event ID has `revision` and a hash of the query's keys, and any other ID gets the whole result. So those keys may depend on the
-    /// caller. **Change the revision in each release that changes a filter, [`Feed::map`], or the table's fields or format.** Do not resume
-    /// if a filter or the map depends on the caller or on the time, because the ID cannot identify a closure.
+    /// An event ID has `revision`, and a hash of the program's build and of the query's keys. Any other ID gets the whole result, so those
+    /// keys may depend on the caller, and a release may change a filter or the table. Change the revision if a setting changes the result.
+    /// Do not resume if a filter or the map depends on the caller or on the time, because the ID cannot identify a closure.
     pub const fn resumable(mut self, revision: u64) -> Self {
         self.revision = Some(revision);
         self
     }
 
-    /// Ends all streams when `signal` completes, and later ones at once. A graceful shutdown would otherwise wait for them forever.
+    /// Ends all streams when `signal` completes, and later ones at once. A graceful shutdown would otherwise wait for them forever. The signals
+    /// of several calls add up.
     ///
     /// Give the shutdown a deadline, too. The server keeps the connection of a client that does not read, even after its stream has ended.
     pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
-        self.stop = signal.boxed().shared();
+        self.stop = either(self.stop, signal.boxed());
         self
     }
 
     /// Returns a feed whose streams also end once the object with this key is deleted, or is no longer valid.
     ///
-    /// A stream is authenticated only when it begins. So call this in its handler, with the object of the caller's token.
+    /// A stream is authenticated only when it begins. So call this in its handler, with the object of the caller's token. The stream asks
+    /// each such condition before each event, and so at least at each heartbeat. A condition may therefore depend on the time.
     pub fn while_valid<T: Kind<S>>(
         &self,
         key: &T::Key,
         is_valid: impl Fn(&T) -> bool + Send + Sync + 'static,
     ) -> Self {
-        let (query, store, earlier) = (Query::<T>::key(key), self.store.clone(), self.stop.clone());
-        let invalid = async move {
-            let mut changes = store.follow(Watch::query(query.clone()));
-            let holds = || store.view().find(query.clone()).any(|it| is_valid(it));
-            while changes.recv_async().await.is_ok() && holds() {}
+        let (query, store, earlier) = (
+            Query::<T>::key(key),
+            self.store.clone(),
+            Arc::clone(&self.is_allowed),
+        );
+        let holds = move || {
+            store
+                .try_view()
+                .is_ok_and(|view| view.find(query.clone()).any(|it| is_valid(it)))
         };
-        self.clone()
-            .stop_on(select(earlier, invalid.boxed()).map(drop))
+        Self {
+            is_allowed: Arc::new(move || earlier() && holds()),
+            ..self.clone()
+        }
     }
 
     /// Serves a query's result and then its changes, as server-sent events. [Streams](crate#streams) describes the events and the limits.
@@ -147,7 +158,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
         let ((client, mut events), stop) = (mpsc::channel(1), self.stop.clone());
         let id_suffix = self
             .revision
-            .map(|it| id_suffix(it, &describe_query(&query)));
+            .map(|it| id_suffix(it, offline::build_of(&self.store), &describe_query(&query)));
         let mirror = Arc::new(Mirror {
             store: self.store.clone(),
             query,
@@ -156,6 +167,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
             shows_key: (self.is_mapped && self.seal.is_some()).then_some(self.shows_key),
             is_key_shown: false.into(),
             id_suffix,
+            is_allowed: Arc::clone(&self.is_allowed),
             client: client.clone(),
             began: Instant::now(),
             encoders: self.encoders.clone(),
@@ -179,6 +191,7 @@ impl<O: Kind<S>, S: Schema> Feed<O, S> {
     /// # Errors
     /// Like [`query_page`](crate::query_page).
     pub async fn page(&self, query: Query<O>, uri: &Uri) -> Result<Response, HttpError> {
+        self.bad_secret.clone().map_or(Ok(()), Err)?;
         let request = PageRequest::new(&self.store, uri).await?;
         // Changing threads takes longer than a small page. But a filter or a map may take any time.
         if !self.is_mapped
@@ -206,6 +219,8 @@ impl<O, S: Schema> Clone for Feed<O, S> {
             shows_key: self.shows_key,
             revision: self.revision,
             stop: self.stop.clone(),
+            is_allowed: Arc::clone(&self.is_allowed),
+            bad_secret: self.bad_secret.clone(),
             encoders: self.encoders.clone(),
         }
     }

@@ -13,10 +13,11 @@ use serde_json::Value;
 use store_core::{Kind, Schema, Store};
 use store_service::{Commands, ContextCommand, Receipt, ReconcilerStatus, Service};
 
-use crate::changes::Stop;
+use crate::changes::{Stop, either};
+use crate::error::HttpError;
 use crate::metrics::Metrics;
 use crate::probes::probes;
-use crate::routes::{self, Tables};
+use crate::routes::{self, Access, Tables};
 use crate::table::{Table, key_text, parse, to_json};
 
 /// Builds the page and its read-only API. They show only the tables that you add.
@@ -32,7 +33,7 @@ use crate::table::{Table, key_text, parse, to_json};
 pub struct Inspector<S: Schema, A = AccessUnchosen> {
     metrics: Metrics<S>,
     tables: Tables<S>,
-    token: Option<Arc<str>>,
+    readers: Access,
     stop: Stop,
     access: PhantomData<A>,
 }
@@ -61,7 +62,7 @@ impl<S: Schema> Inspector<S> {
         Self {
             metrics: Metrics::new(store),
             tables: Tables::new(),
-            token: None,
+            readers: Access::Open,
             stop: pending().boxed().shared(),
             access: PhantomData,
         }
@@ -128,25 +129,25 @@ impl<S: Schema, A> Inspector<S, A> {
 
     /// Requires `Authorization: Bearer TOKEN` for all data. The page takes the token from its address, `#token=TOKEN`, or asks for it.
     ///
-    /// # Panics
-    /// If the token is empty, or contains anything but visible ASCII characters.
+    /// Spaces and line breaks around the token do not count. If it is empty, or has anything but visible ASCII characters, this logs an
+    /// error, and each request for data fails with it.
     pub fn token(self, token: &str) -> Inspector<S, AccessChosen> {
-        let is_valid = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
-        assert!(
-            is_valid,
-            "a token consists of one or more visible ASCII characters"
-        );
-        self.with_access(Some(token.into()))
+        let token = token.trim_ascii();
+        if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            let advice = "the inspector's token must have one or more visible ASCII characters; correct it, and restart the service";
+            return self.with_access(Access::Closed(HttpError::bad_setting(advice)));
+        }
+        self.with_access(Access::Token(token.into()))
     }
 
     /// Lets everyone who reaches the routes read all that they show. Use it on a private port, or behind your own authentication.
     pub fn without_token(self) -> Inspector<S, AccessChosen> {
-        self.with_access(None)
+        self.with_access(Access::Open)
     }
 
     /// Ends the page's streams when `signal` completes, like [`Feed::stop_on`](crate::Feed::stop_on).
     pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
-        self.stop = signal.boxed().shared();
+        self.stop = either(self.stop, signal.boxed());
         self
     }
 
@@ -156,7 +157,7 @@ impl<S: Schema, A> Inspector<S, A> {
     where
         A: HasAccess,
     {
-        routes::router(self.metrics, self.tables, self.token, self.stop)
+        routes::router(self.metrics, self.tables, self.readers, self.stop)
     }
 
     /// Returns the [`probes`] and `/metrics`, with the commands and reconcilers that you have added so far. These routes show no objects
@@ -165,11 +166,11 @@ impl<S: Schema, A> Inspector<S, A> {
         probes(&self.metrics.store).route("/metrics", routes::metrics(self.metrics.clone()))
     }
 
-    fn with_access(self, token: Option<Arc<str>>) -> Inspector<S, AccessChosen> {
+    fn with_access(self, readers: Access) -> Inspector<S, AccessChosen> {
         Inspector {
             metrics: self.metrics,
             tables: self.tables,
-            token,
+            readers,
             stop: self.stop,
             access: PhantomData,
         }

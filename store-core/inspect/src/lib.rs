@@ -86,6 +86,8 @@
 //! details (RFC 9457) instead. The route for commands always offers them. For your other routes, add the middleware `problem_details`. The
 //! errors of a proxy, and of `axum`'s extractors in such a route, keep their own form, so a client checks the content type.
 //!
+//! In both forms, the header `statehouse-code` has the code. An error without it may come from a proxy, even after the command has run.
+//!
 //! ```json
 //! {"title":"Too Many Requests","status":429,"detail":"the worker has too many jobs","code":"refused","outcome":"refused","refusal":"Busy"}
 //! ```
@@ -99,7 +101,7 @@
 //! | `unreadable-refusal` | 409, or the refusal's | the refusal comes from another release, or has no JSON form |
 //! | `id-reused` | 409 | the ID belongs to another command |
 //! | `already-run`; `unprotected` | 409; 428 | see [Commands](#commands). The outcome is `unknown`, because an earlier request has run, or may have |
-//! | `receipt-expired`, `version-needed` | 412 | see [Commands](#commands) |
+//! | `receipt-expired`, `version-needed`, `version-unknown` | 412 | see [Commands](#commands). The last one means that the store never had the version in `statehouse-since` |
 //! | `command-too-large`, `reply-too-large`, `changes-too-large`, `too-many-changes` | 413 | `size` exceeds `max`. A body that is too large to decode has neither field |
 //! | `over-quota` | 507 | the state would have `size` bytes, and its quota is `max` |
 //! | `unavailable` | 503 | try again, on any member |
@@ -139,9 +141,9 @@
 //!   Clocks drift, so reconnect if a stream goes stale after more than an hour. A connection is dead after 14 s without a byte; one event
 //!   may take longer.
 //! - **Reconnecting.** Each connection begins with a `reset`. After [`Feed::resumable`], events have an `id`, which a client may send back
-//!   as `Last-Event-ID`. The stream then continues there, if the query has the same keys and the member still has the missed changes in
-//!   memory. Unless the cluster loses committed history, a copy never moves backwards, even on another member. A feed's own status is
-//!   always 200, but a proxy's 502 ends an `EventSource`, and the client must then create a new one.
+//!   as `Last-Event-ID`. The stream then continues there, if the query has the same keys, and the member runs the same build and still has
+//!   the missed changes in memory. Unless the cluster loses committed history, a copy never moves backwards, even on another member. A
+//!   feed's own status is always 200, but a proxy's 502 ends an `EventSource`, and the client must then create a new one.
 //! - **Resets.** A `reset` can come at any time: in place of a transaction with more than about 4 MiB of JSON, when the member receives its
 //!   leader's Raft snapshot, and when the client falls behind the history in memory.
 //! - **Limits.** A portion has at most 1 000 objects, or about 128 KiB. A client that reads no event for 30 s loses its stream, which

@@ -44,6 +44,9 @@ const READ_PAUSE: Duration = Duration::from_millis(200);
 const HIDDEN_KEY: &str = "a stream identifies each object by its primary key, which the map of this feed hides; keep the key field in the \
     map, or call `Feed::public_keys` if clients may know the keys";
 
+/// Whether the caller may still read.
+pub(crate) type IsAllowed = dyn Fn() -> bool + Send + Sync;
+
 pub(crate) struct Mirror<O, S: Schema> {
     pub(crate) store: Store<S>,
     pub(crate) query: Query<O>,
@@ -56,6 +59,7 @@ pub(crate) struct Mirror<O, S: Schema> {
     pub(crate) is_key_shown: AtomicBool,
     /// What follows the position in an event ID, if the feed is resumable.
     pub(crate) id_suffix: Option<String>,
+    pub(crate) is_allowed: Arc<IsAllowed>,
     pub(crate) client: Sender<String>,
     /// When the request arrived.
     pub(crate) began: Instant,
@@ -65,6 +69,7 @@ pub(crate) struct Mirror<O, S: Schema> {
 /// Why a stream ends.
 enum End {
     Unread,
+    Revoked,
     Unavailable,
     /// The store has taken back the snapshot of a result.
     Lagged,
@@ -75,7 +80,7 @@ enum End {
 impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
     pub(crate) async fn run(self: Arc<Self>, last_id: Option<String>) {
         let error = match self.follow(last_id).await {
-            Err(End::Unread) => return,
+            Err(End::Unread | End::Revoked) => return,
             Ok(()) | Err(End::Unavailable) => HttpError::unavailable(),
             Err(End::Lagged) => HttpError::new(
                 StatusCode::SERVICE_UNAVAILABLE,
@@ -88,7 +93,10 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
         };
         let data = json!({ "type": "error", "message": error.to_string() });
         // The stream ends either way.
-        let _ = self.send(format!("data: {data}\n\n"), SEND_TIME).await;
+        let _ = self
+            .client
+            .send_timeout(format!("data: {data}\n\n"), SEND_TIME)
+            .await;
     }
 
     async fn follow(self: &Arc<Self>, last_id: Option<String>) -> Result<(), End> {
@@ -258,8 +266,14 @@ impl<O: Kind<S, Key: Serialize>, S: Schema> Mirror<O, S> {
     }
 
     async fn send(&self, event: String, patience: Duration) -> Result<(), End> {
-        let sent = self.client.send_timeout(event, patience).await;
-        sent.map_err(|_| End::Unread)
+        let room = timeout(patience, self.client.reserve()).await;
+        let room = room.ok().and_then(Result::ok).ok_or(End::Unread)?;
+        // After the wait, and on a state that is at least as new as the event.
+        if !(self.is_allowed)() {
+            return Err(End::Revoked);
+        }
+        room.send(event);
+        Ok(())
     }
 }
 
@@ -287,8 +301,8 @@ fn add(list: &mut String, key: &KeyText, json: Option<&str>) {
 }
 
 /// Returns the end of the event IDs of a query. `keys` identifies that query.
-pub(crate) fn id_suffix(revision: u64, keys: &[u8]) -> String {
-    let hash = digest(&SHA256, keys);
+pub(crate) fn id_suffix(revision: u64, build: u64, keys: &[u8]) -> String {
+    let hash = digest(&SHA256, &[&build.to_le_bytes(), keys].concat());
     format!(
         "/{revision}/{}",
         URL_SAFE_NO_PAD.encode(&hash.as_ref()[..9])

@@ -33,6 +33,15 @@ const STREAMS_MAX: usize = 64;
 
 pub(crate) type Tables<S> = BTreeMap<&'static str, Arc<dyn AnyTable<S>>>;
 
+/// Who may read the data.
+#[derive(Clone)]
+pub(crate) enum Access {
+    Open,
+    Token(Arc<str>),
+    /// The token is unusable.
+    Closed(HttpError),
+}
+
 struct Api<S: Schema> {
     store: Store<S>,
     tables: Tables<S>,
@@ -70,7 +79,7 @@ struct ChangesQuery {
 pub(crate) fn router<S: Schema>(
     source: Metrics<S>,
     tables: Tables<S>,
-    token: Option<Arc<str>>,
+    readers: Access,
     stop: Stop,
 ) -> Router {
     let api = Api {
@@ -85,13 +94,16 @@ pub(crate) fn router<S: Schema>(
         .route("/api/tables/{table}", get(rows))
         .route("/api/tables/{table}/changes", get(follow))
         .route("/metrics", metrics(source))
-        .route_layer(from_fn_with_state(token, guard))
+        .route_layer(from_fn_with_state(readers, guard))
         .route("/", get(page::response()))
         .with_state(Arc::new(api))
 }
 
-async fn guard(State(token): State<Option<Arc<str>>>, request: Request, next: Next) -> Response {
-    if let Some(token) = token {
+async fn guard(State(readers): State<Access>, request: Request, next: Next) -> Response {
+    if let Access::Closed(error) = readers {
+        return error.into_response();
+    }
+    if let Access::Token(token) = readers {
         let given = bearer_token(request.headers()).unwrap_or_default();
         // The time that it takes to compare digests says nothing about the token.
         if digest(&SHA256, given.as_bytes()).as_ref() != digest(&SHA256, token.as_bytes()).as_ref()

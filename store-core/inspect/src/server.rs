@@ -1,16 +1,28 @@
 //! Serves a router as a task of a service.
 
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
+use std::task::Poll;
 
 use axum::Router;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse as _, Response};
 use axum::serve::ListenerExt as _;
 use store_core::Schema;
+use store_core::internal::catch_no_state;
 use store_service::Service;
 use tokio::net::TcpListener;
 
+use crate::error::{HttpError, negotiate, wants_json};
+
 /// Listens at an address, such as `0.0.0.0:8100`, and serves the routes as the task `http/ADDRESS`. Returns the address, which has the chosen
 /// port if you give 0.
+///
+/// While the member has no state, a handler ends at its first query of the store, and its request gets status 503. Probes and metrics work
+/// meanwhile.
 ///
 /// At the shutdown, it accepts no further requests, and answers the accepted ones until the deadline. Streams end only through their
 /// `stop_on`. Each connection has `TCP_NODELAY`, without which some events of a stream would wait for 40 ms.
@@ -29,8 +41,27 @@ pub async fn serve<S: Schema>(
     let address = listener.local_addr()?;
     // The option fails only for a connection that has ended.
     let listener = listener.tap_io(|connection| _ = connection.set_nodelay(true));
+    // A member that has a state keeps one.
+    let routes = match service.store().try_view() {
+        Ok(_) => routes,
+        Err(_) => routes.layer(from_fn(unless_without_state)),
+    };
     let server = axum::serve(listener, routes).with_graceful_shutdown(service.shutdown().begun());
-    service.graceful_task(&format!("http/{address}"), async { Ok(server.await?) });
+    service.early_task(&format!("http/{address}"), async { Ok(server.await?) });
     tracing::info!("listening at {address}");
     Ok(address)
+}
+
+async fn unless_without_state(request: Request, next: Next) -> Response {
+    let wants_json = wants_json(request.headers());
+    let mut answer = pin!(next.run(request));
+    poll_fn(|context| {
+        catch_no_state(|| answer.as_mut().poll(context)).unwrap_or_else(|no_state| {
+            Poll::Ready(negotiate(
+                HttpError::from(no_state).into_response(),
+                wants_json,
+            ))
+        })
+    })
+    .await
 }

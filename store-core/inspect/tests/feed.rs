@@ -24,6 +24,7 @@ use store_core::{
     schema,
 };
 use store_inspect::Feed;
+use store_service::Shutdown;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -192,25 +193,23 @@ async fn a_long_list_of_keys_costs_a_few_keys_for_each_object() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_recorded_event_id_resumes_and_one_without_the_query_gets_the_whole_result() {
+async fn the_event_ids_of_earlier_releases_get_the_whole_result() {
     let options = StoreOptions {
         clock: Arc::new(|| UNIX_EPOCH + SECOND),
         ..StoreOptions::default()
     };
     let store = Store::with_options(Loopback::new(), options).unwrap();
     (0..2).for_each(|id| put(&store, id..id + 1, ""));
-    for (id, expected) in [
-        ("1@1000000000/7/3mwNdVge-91s", "changes heartbeat"),
-        ("1@1000000000/7", "reset portion complete heartbeat"),
-    ] {
+    for id in ["1@1000000000/7/3mwNdVge-91s", "1@1000000000/7"] {
         let mut client = Client {
             last_id: id.to_owned(),
             ..Client::default()
         };
         client.connect(&Feed::new(&store).resumable(7), shown());
-        let events = client.read().await;
-        assert_eq!(client.last_id, "2@1000000000/7/3mwNdVge-91s");
-        assert_eq!(events, expected);
+        assert_eq!(client.read().await, "reset portion complete heartbeat");
+        // The hash differs for each build.
+        let hash = client.last_id.strip_prefix("2@1000000000/7/");
+        assert_eq!(hash.map(str::len), Some(12));
     }
 }
 
@@ -458,7 +457,7 @@ impl World {
     /// Commits a transaction, or restores the first state.
     fn write(&mut self) {
         let Self { random, leader, .. } = self;
-        let written = leader.update(|tx| {
+        let written = leader.update_mut(|tx| {
             for _ in 0..=random.below(3) {
                 let id = u64::MAX - random.below(8) as u64;
                 let (is_hidden, text) = (random.one_in(3), random.number().to_string());
@@ -635,4 +634,56 @@ async fn a_stalled_result_counts_towards_the_limit_for_watchers() {
         let events = client.read().await;
         assert!(events.ends_with(expected), "{events}");
     }
+}
+
+/// `stop_on` replaced the check of `while_valid`, and a condition was asked only when its object changed.
+#[tokio::test(start_paused = true)]
+async fn each_condition_ends_a_stream_in_any_order_before_it_shows_a_later_write() {
+    type Notes = Feed<Note, Tables>;
+    for (first, cause) in (0..4).flat_map(|first| (0..4).map(move |cause| (first, cause))) {
+        let (store, mut client) = (Store::new(Loopback::new()).unwrap(), Client::default());
+        put(&store, 0..2, "");
+        let (shutdowns, end) = (
+            [Shutdown::default(), Shutdown::default()],
+            Instant::now() + 3_600 * SECOND,
+        );
+        let conditions: [&dyn Fn(Notes) -> Notes; 4] = [
+            &|feed| feed.stop_on(shutdowns[0].begun()),
+            &|feed| feed.while_valid::<Note>(&0, |_| true),
+            &|feed| feed.stop_on(shutdowns[1].begun()),
+            &|feed| feed.while_valid::<Note>(&1, move |_| Instant::now() < end),
+        ];
+        let in_turn = conditions.iter().cycle().skip(first).take(4);
+        client.connect(
+            &in_turn.fold(Feed::new(&store), |feed, add| add(feed)),
+            Query::key(&7),
+        );
+        assert_eq!(client.read().await, "reset portion complete heartbeat");
+        match cause {
+            1 => _ = store.update(|tx| tx.delete::<Note>(&0)).unwrap(),
+            3 => {
+                while Instant::now() + 5 * SECOND < end {
+                    client.read().await;
+                }
+            }
+            _ => shutdowns[cause / 2].begin(),
+        }
+        sleep(if cause == 3 {
+            end - Instant::now()
+        } else {
+            SECOND
+        })
+        .await;
+        put(&store, 7..8, "secret");
+        while timeout(14 * SECOND, client.next()).await.unwrap().is_some() {}
+        assert!(client.objects.is_empty(), "{first} and {cause}");
+    }
+}
+
+#[tokio::test]
+async fn a_short_secret_fails_each_page() {
+    let feed =
+        Feed::<Note, Tables>::new(&Store::new(Loopback::new()).unwrap()).page_secret("short");
+    let error = feed.page(shown(), &Uri::default()).await.unwrap_err();
+    assert!(error.to_string().contains("at least 16 bytes"), "{error}");
 }

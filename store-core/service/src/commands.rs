@@ -1,8 +1,9 @@
 //! The caller's side of a command: finds the leader, retries while that is safe, and waits until the result can be read here.
 
+use std::any::type_name;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use proposer::{Cluster, ForwardError};
@@ -14,6 +15,7 @@ use crate::command_name::name_of;
 use crate::command_stats::{CommandStats, Recorder};
 use crate::command_thread::CommandThread;
 use crate::context::ContextCommand;
+use crate::dispatcher::Dispatcher;
 use crate::evicted::Evicted;
 use crate::executor::Executor;
 use crate::fingerprint::is_repeated_by;
@@ -54,7 +56,9 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 ///
 /// `NextTicket` implements [`TypedCommand`](crate::TypedCommand); [the crate's front page](crate) shows how.
 ///
-/// Create a `Commands` on every member, because the leader needs it to apply the commands that followers forward.
+/// Create a `Commands` on every member, because the leader needs it to apply the commands that followers forward. If a store has
+/// several of one type, the oldest gets those commands. With several types, a command names its Rust type, so keep those names while
+/// releases are mixed.
 ///
 /// Commands run on a thread of their own, so a slow command delays only other writers. On a `current_thread` runtime they share the
 /// runtime's thread instead, so that tests stay deterministic and can pause the clock.
@@ -84,7 +88,7 @@ where
     /// Starts to take commands for a store, with or without a cluster.
     ///
     /// # Panics
-    /// Outside of a tokio runtime, if no thread can be started, or if this member of a cluster already has its `Commands`.
+    /// Outside of a tokio runtime, or if no thread can be started.
     #[must_use]
     pub fn new(store: &Store<C::Schema>) -> Self {
         Self::with_options(store, CommandOptions::default())
@@ -132,14 +136,10 @@ where
             evicted: Mutex::new(Evicted::new(options.retry_window)),
             options,
             thread: CommandThread::start(),
+            dispatcher: Dispatcher::of(store),
         });
-        if let Some(cluster) = store.cluster() {
-            let handler = Arc::downgrade(&executor);
-            assert!(
-                cluster.serve(handler),
-                "this member already takes commands; clone its `Commands`"
-            );
-        }
+        let weak: Weak<Executor<C>> = Arc::downgrade(&executor);
+        executor.dispatcher.add((type_name::<C>(), weak));
         Self {
             executor,
             recorder: Arc::new(Recorder::new()),
@@ -187,7 +187,7 @@ where
 
     /// Applies a command **at most once**, and stores no receipt. Returns when this member's store shows the changes.
     ///
-    /// Use it for frequent messages, such as heartbeats. The client's method of this name retries, so there a command may run again.
+    /// Use it for frequent messages, such as heartbeats.
     ///
     /// # Errors
     /// See [`CommandError`]. If the leader is lost during the call, the outcome is unknown.
@@ -281,6 +281,11 @@ where
             since: 0,
             may_be_retry,
             is_private: C::SEES_CONTEXT,
+            type_name: self
+                .executor
+                .dispatcher
+                .has_several_types()
+                .then(|| type_name::<C>().to_owned()),
             caller: self.caller.clone(),
             command,
         };
@@ -467,6 +472,13 @@ pub async fn latest_version<C: ContextCommand>(
             "no read has succeeded within {limit:?}"
         ))),
     }
+}
+
+/// Returns the version that this member has committed. For `store-inspect`.
+#[doc(hidden)]
+#[must_use]
+pub fn own_version<C: ContextCommand>(commands: &Commands<C>) -> Version {
+    commands.executor.store.view().version()
 }
 
 /// Returns whether this member leads; `None` without a cluster. For `store-inspect`.

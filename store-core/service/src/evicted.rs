@@ -40,6 +40,14 @@ struct Generation {
     newest: SystemTime,
 }
 
+/// The ID of a receipt.
+#[derive(Clone, Copy, Hash)]
+pub(crate) struct Id<'a> {
+    pub(crate) text: &'a str,
+    /// Whether no retry with a caller can be meant for it.
+    pub(crate) is_private: bool,
+}
+
 /// What is known about an ID that has no receipt.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Past {
@@ -87,7 +95,7 @@ impl Evicted {
     }
 
     /// Notes the eviction of the receipt that ends at this offset. A transaction that runs again may note it twice.
-    pub(crate) fn add(&mut self, id: &str, end: u64, time: SystemTime, now: SystemTime) {
+    pub(crate) fn add(&mut self, id: Id<'_>, end: u64, time: SystemTime, now: SystemTime) {
         self.end = self.end.max(end);
         if self.is_outside(time, now) {
             return;
@@ -114,9 +122,19 @@ impl Evicted {
         last.newest = last.newest.max(time);
     }
 
-    pub(crate) fn past_of(&self, id: &str, now: SystemTime) -> Past {
-        let hash = self.hasher.hash_one(id);
-        if self.generations.iter().any(|it| it.hashes.contains(&hash)) {
+    /// A private ID also finds the shared receipt with its text, but a shared ID finds no private receipt.
+    pub(crate) fn past_of(&self, id: Id<'_>, now: SystemTime) -> Past {
+        let hashes = [
+            id,
+            Id {
+                is_private: false,
+                ..id
+            },
+        ]
+        .map(|it| self.hasher.hash_one(it));
+        let has_id =
+            |generation: &Generation| hashes.iter().any(|it| generation.hashes.contains(it));
+        if self.generations.iter().any(has_id) {
             Past::Used
         } else if self
             .complete_since
@@ -139,6 +157,13 @@ mod tests {
 
     const LEADERSHIP: Leadership = (None, Epoch::ZERO);
 
+    const fn shared(text: &str) -> Id<'_> {
+        Id {
+            text,
+            is_private: false,
+        }
+    }
+
     fn at(second: u64) -> SystemTime {
         SystemTime::UNIX_EPOCH + Duration::from_secs(second)
     }
@@ -151,16 +176,16 @@ mod tests {
         };
         evicted.catch_up(LEADERSHIP, (0, at(0)), at(0));
         for id in 0..=64 {
-            assert_eq!(evicted.past_of("new", at(1)), Past::Unused);
-            evicted.add(&id.to_string(), id + 1, at(1), at(1));
+            assert_eq!(evicted.past_of(shared("new"), at(1)), Past::Unused);
+            evicted.add(shared(&id.to_string()), id + 1, at(1), at(1));
         }
         assert_eq!(evicted.generations.len(), GENERATIONS_MAX);
-        let pasts = ["0", "2", "new"].map(|id| evicted.past_of(id, at(60)));
+        let pasts = ["0", "2", "new"].map(|id| evicted.past_of(shared(id), at(60)));
         assert_eq!(pasts, [Past::Unknown, Past::Used, Past::Unknown]);
 
         evicted.catch_up(LEADERSHIP, (65, at(1)), at(61));
         assert!(evicted.generations.is_empty());
-        assert_eq!(evicted.past_of("new", at(61)), Past::Unused);
+        assert_eq!(evicted.past_of(shared("new"), at(61)), Past::Unused);
     }
 
     #[test]
@@ -168,7 +193,7 @@ mod tests {
         let mut evicted = Evicted::new(Duration::from_mins(1));
         for (now, past) in [(5, Past::Unknown), (64, Past::Unknown), (65, Past::Unused)] {
             evicted.catch_up(LEADERSHIP, (7, at(9_000)), at(now));
-            assert_eq!(evicted.past_of("new", at(now)), past);
+            assert_eq!(evicted.past_of(shared("new"), at(now)), past);
         }
     }
 }

@@ -16,7 +16,8 @@ use crate::command::CommandOptions;
 use crate::command_name::name_of;
 use crate::command_thread::CommandThread;
 use crate::context::{CommandContext, ContextCommand};
-use crate::evicted::Evicted;
+use crate::dispatcher::Dispatcher;
+use crate::evicted::{Evicted, Id};
 use crate::failure::{caught, text};
 use crate::fingerprint::{Fingerprint, Fingerprints, is_repeated_by};
 use crate::message::{Answer, Decision, Excess, Outcome, Request, decode_value};
@@ -43,6 +44,8 @@ pub(crate) struct Executor<C: ContextCommand> {
     pub(crate) thread: CommandThread,
     /// Locked only within a transaction, so nothing waits for it.
     pub(crate) evicted: Mutex<Evicted>,
+    /// Gives it the commands that other members forward.
+    pub(crate) dispatcher: Arc<Dispatcher>,
 }
 
 impl<C: ContextCommand> Executor<C>
@@ -127,7 +130,9 @@ where
             request = request.id.as_ref().map(RequestId::as_str)
         );
         // The size of the receipt is known only after the command, and a cascade must leave room for it.
-        let ended = self.store.update_async(|tx| tx.fit_cascades(&mut decide));
+        let ended = self
+            .store
+            .update_mut_async(|tx| tx.fit_cascades(&mut decide));
         match ended.instrument(span).await {
             // The log has now told its limit, so the next attempt deletes only the receipts that fit.
             Err(TransactionError::Aborted(reason @ AbortReason::TooLarge { max, .. }))
@@ -167,7 +172,12 @@ where
             !it.is_private && (is_same(it) || is_repeated_by::<C>(&it.command, &request.command))
         });
         if former.is_none() {
-            for id in request.former_id().into_iter().chain([id]) {
+            let former = request.former_id().map(|id| (id, false));
+            for (id, is_private) in former.into_iter().chain([(id, true)]) {
+                let id = Id {
+                    text: id.as_str(),
+                    is_private,
+                };
                 Receipt::check_unused(tx, request, id, (term, tx.epoch()), &mut self.evicted())?;
             }
         }
@@ -215,7 +225,7 @@ where
     }
 }
 
-fn not_known(cause: &str) -> Answer {
+pub(crate) fn not_known(cause: &str) -> Answer {
     tracing::warn!(
         cause,
         "cannot decode a command; install the same release on all members"

@@ -2,7 +2,7 @@
 
 pub mod http_forms;
 
-pub use crate::commands::{latest_version, leads};
+pub use crate::commands::{latest_version, leads, own_version};
 pub use crate::comparison::tracked::{ReachedState, TrackedState};
 pub use crate::finite::check_finite;
 pub use crate::first_use::FirstUse;

@@ -126,6 +126,7 @@ mod message;
 mod objects_within;
 mod result;
 
+mod dispatcher;
 mod evicted;
 
 mod receipt;

@@ -24,6 +24,9 @@ pub(crate) struct Request {
     /// Whether the sender knows callers. No retry with a caller then finds its receipt.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_private: bool,
+    /// The Rust name of the command's type, if the sender has `Commands` of several types.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) type_name: Option<String>,
     /// It travels in a [`Called`].
     #[serde(skip)]
     pub(crate) caller: Option<Arc<str>>,
@@ -56,6 +59,23 @@ impl Request {
             let caller = Some(caller.into());
             Ok(Self { caller, ..request })
         })
+    }
+
+    /// Returns the [name of the type](Request::type_name) in an encoded request, without a copy of its command.
+    pub(crate) fn type_of(bytes: &[u8]) -> Option<&str> {
+        /// Reads both a request and a [`Called`].
+        #[derive(Deserialize)]
+        struct Named<'a> {
+            type_name: Option<&'a str>,
+            #[serde(borrow)]
+            request: Option<Inner<'a>>,
+        }
+        #[derive(Deserialize)]
+        struct Inner<'a> {
+            type_name: Option<&'a str>,
+        }
+        let Named { type_name, request } = rmp_serde::from_slice(bytes).ok()?;
+        type_name.or_else(|| request?.type_name)
     }
 
     /// Returns the ID under which the receipt is stored.
@@ -227,6 +247,7 @@ mod tests {
             since: 0,
             may_be_retry: true,
             is_private: false,
+            type_name: None,
             caller: None,
             command: vec![1],
         };
@@ -248,6 +269,17 @@ mod tests {
         assert_eq!(request.receipt_id().unwrap().as_str(), r#""ant"r1"#);
         assert!(request.is_private && request.encode() == bytes);
         assert!(rmp_serde::from_slice::<Request>(bytes).is_err());
+    }
+
+    #[test]
+    fn a_request_with_the_name_of_its_type_keeps_its_format() {
+        let bytes = include_bytes!("../tests/fixtures/typed-request-1");
+        let mut request = Request::decode(bytes).unwrap();
+        assert_eq!(request.encode(), bytes);
+        request.caller = Some("ant".into());
+        for bytes in [bytes, &*request.encode()] {
+            assert_eq!(Request::type_of(bytes), Some("jobs::Request"));
+        }
     }
 
     #[test]

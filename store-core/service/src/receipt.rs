@@ -13,7 +13,7 @@ use serde_bytes::ByteBuf;
 use store_core::{Kind, Meta, Object, Query, Read, Schema, WriteError, WriteTx};
 
 use crate::command::{CommandOptions, REPLY_BYTES_MAX};
-use crate::evicted::{Evicted, Leadership, Past};
+use crate::evicted::{Evicted, Id, Leadership, Past};
 use crate::fingerprint::Fingerprint;
 use crate::message::{Answer, Decision, Outcome, Request};
 use crate::request_id::RequestId;
@@ -79,7 +79,7 @@ impl Receipt {
     pub(crate) fn check_unused<S: Schema>(
         tx: &WriteTx<'_, S>,
         request: &Request,
-        id: &RequestId,
+        id: Id<'_>,
         leadership: Leadership,
         evicted: &mut Evicted,
     ) -> Result<(), Answer>
@@ -91,7 +91,7 @@ impl Receipt {
         };
         let are_kept =
             oldest.offset == 0 || oldest.meta.version.get() <= request.since.saturating_add(1);
-        match (evicted.past_of(id.as_str(), tx.now()), request.may_be_retry) {
+        match (evicted.past_of(id, tx.now()), request.may_be_retry) {
             (Past::Used, true) => Err(Answer::AlreadyRun),
             // A member that has stopped leading has dropped its memory, which says nothing about the leader's.
             (Past::Unknown, true) if leadership.0.is_none() => {
@@ -171,7 +171,11 @@ impl Receipt {
                 return Ok(false);
             }
             tx.delete::<Self>(&oldest.offset)?;
-            evicted.add(&oldest.id, oldest.end(), oldest.time(), tx.now());
+            let id = Id {
+                text: &oldest.id,
+                is_private: oldest.is_private,
+            };
+            evicted.add(id, oldest.end(), oldest.time(), tx.now());
             deleted += oldest.end() - oldest.offset;
         }
         Ok(true)

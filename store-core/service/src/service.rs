@@ -11,8 +11,8 @@ use futures_util::FutureExt as _;
 use proposer::Term;
 use store_core::__private::{ExpiringTables as _, ExpiringVisitor};
 use store_core::internal::{handle_for, offline};
-use store_core::{Expires, Kind, Schema, Store, WatchEnd};
-use tokio::task::spawn_blocking;
+use store_core::{Expires, Kind, Schema, Store, Version, WatchEnd};
+use tokio::task::{spawn_blocking, yield_now};
 
 use self::settling::Duty;
 use self::status::{Entry, ServiceStatus};
@@ -26,7 +26,9 @@ use crate::reconciler::Reconciler;
 use crate::reconciler::item::{Item, Next};
 use crate::shutdown::Shutdown;
 
-/// The tasks of a service. Each begins when you add it, and has a name for the log, the metrics and the live page.
+const COMPARISON: &str = "comparison";
+
+/// The tasks of a service. Each begins once the member has a state, and has a name for the log, the metrics and the live page.
 ///
 /// ```
 /// # use store_core::{Meta, Object, Query, Read, Store, schema};
@@ -63,7 +65,7 @@ use crate::shutdown::Shutdown;
 /// | `expiry/TABLE` | deletes the expired objects of each table with `#[expires]`, like [`expire_with_grace`](crate::expire_with_grace) |
 /// | `comparison` | in a cluster, runs [`compare_members`] among the members with the same build |
 ///
-/// Create one on every member. Dropping it cancels all tasks. Each method that adds a task panics if its name is taken.
+/// Create one on every member. Dropping it cancels all tasks. A task whose name is taken fails at once, on every log.
 #[must_use = "dropping a service cancels its tasks"]
 pub struct Service<S: Schema> {
     store: Store<S>,
@@ -106,7 +108,7 @@ impl<S: Schema> Service<S> {
     /// Like [`Service::new`], with options.
     ///
     /// # Panics
-    /// Outside of a tokio runtime, or if the interval of comparisons is zero.
+    /// Outside of a tokio runtime.
     pub fn with_options(store: &Store<S>, shutdown: &Shutdown, options: &ServiceOptions) -> Self {
         let mut service = Self {
             store: store.clone(),
@@ -114,18 +116,17 @@ impl<S: Schema> Service<S> {
             duties: Vec::new(),
         };
         S::Any::visit_expiring(&mut DefaultExpiry(&mut service, options.expiry_grace));
-        if let Some(interval) = options
-            .comparison_interval
-            .filter(|_| store.cluster().is_some())
-        {
-            let build = format!(
-                "{:016x}",
-                offline::split_canary(offline::program(store).0).0
-            );
-            service.task(
-                "comparison",
-                compare_members(store, &build, interval).map(|_| Ok(())),
-            );
+        match options.comparison_interval {
+            Some(Duration::ZERO) => service.early_task(COMPARISON, async {
+                Err("`comparison_interval` is zero; make it `None`, or longer".into())
+            }),
+            Some(interval) if store.cluster().is_some() => {
+                let build = format!("{:016x}", offline::build_of(store));
+                let work = compare_members(store, &build, interval).map(|_| Ok(()));
+                service.early_task(COMPARISON, service.tasks.until_shutdown(work.boxed()));
+            }
+            Some(_) => service.tasks.reserved = Some(COMPARISON),
+            None => {}
         }
         service
     }
@@ -198,7 +199,32 @@ impl<S: Schema> Service<S> {
         name: &str,
         work: impl Future<Output = Result<(), Failure>> + Send + 'static,
     ) {
+        let (state, shutdown) = (self.store.wait_for(Version::ZERO), self.shutdown().begun());
+        self.early_task(name, async {
+            tokio::select! {
+                biased;
+                // `run` reports the end of the store.
+                reached = state => if reached.is_err() { return Ok(()) },
+                () = shutdown => return Ok(()),
+            }
+            work.await
+        });
+    }
+
+    /// Like [`Service::graceful_task`], but begins at once, even on a member that is still joining. Use it for a server of your own that
+    /// answers probes, and read the store with [`Store::try_view`] there.
+    pub fn early_task(
+        &mut self,
+        name: &str,
+        work: impl Future<Output = Result<(), Failure>> + Send + 'static,
+    ) {
         self.tasks.spawn_active(name, work.boxed());
+    }
+
+    /// Returns the store.
+    #[must_use]
+    pub const fn store(&self) -> &Store<S> {
+        &self.store
     }
 
     /// Turns the default expiry of a table off, because the program deletes its objects in another way.
@@ -225,7 +251,8 @@ impl<S: Schema> Service<S> {
     /// or for other tasks. In a cluster, call it on the leader.
     ///
     /// # Errors
-    /// If the service has not settled after five minutes of tokio's time, as with a key that keeps failing, or runs cause each other for ever.
+    /// If a task has failed or panicked. Also if the service has not settled after five minutes of tokio's time, as with a key that keeps
+    /// failing, or if runs cause each other for ever.
     pub async fn settle(&self) -> Result<(), Failure> {
         let state = || {
             (
@@ -233,7 +260,11 @@ impl<S: Schema> Service<S> {
                 self.store.leading_term().is_some(),
             )
         };
-        settling::settle(&self.duties, &state).await
+        // A task that was just added gets its first turn.
+        yield_now().await;
+        self.tasks.check()?;
+        let settled = settling::settle(&self.duties, &state).await;
+        self.tasks.check().and(settled)
     }
 
     /// Waits for the shutdown or for the first failure. Then ends all tasks within the deadline, and closes the store, so that a leader

@@ -156,6 +156,8 @@ impl StoreRefusal {
                 table: text(table),
                 key: text(key),
             }),
+            // Faults of the program.
+            UpdateError::KeyChanged { .. } | UpdateError::Superseded { .. } => None,
             _ => None,
         }
     }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use proposer::{AbortReason, Epoch, Version};
 
@@ -69,8 +69,8 @@ impl<'a, S: Schema> WriteTx<'a, S> {
 
     /// Returns the time at which this transaction began, by the store's [clock](crate::StoreOptions::clock).
     ///
-    /// Every call returns the same time, and the objects that the transaction writes get it as `meta.updated`. A later transaction may
-    /// have an earlier time, if the clock is set back or another member leads.
+    /// Every call returns the same time, and an object gets it as `meta.updated` at its first write in the transaction. A later
+    /// transaction may have an earlier time, if the clock is set back or another member leads.
     #[must_use]
     pub const fn now(&self) -> SystemTime {
         self.draft.setting.now
@@ -133,9 +133,8 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     /// The version of `object` must equal the stored version, so the update fails if another transaction has changed the object since it
     /// was read. The creation time is kept.
     ///
-    /// All writes of one transaction have the same version. So if the transaction writes an object several times, `update` accepts the
-    /// result of an earlier write, and overwrites the later ones. The same holds for the steps of a [batch](crate::Store::batch) that share
-    /// a transaction. To change an object again, use [`WriteTx::modify`], or read it anew.
+    /// It also fails if this transaction has written the object since it was read. All those writes have the same version, so each gets a
+    /// `meta.updated` that is a nanosecond later than the one before. A table that is written by hand lacks this check.
     ///
     /// # Errors
     /// The first that applies, in the order of [`UpdateError`]'s variants.
@@ -171,7 +170,17 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         if slot.is_some() && stored.is_expiring() {
             return Err(expiring(O::TABLE, key_text(object.key())));
         }
-        object.set_meta(self.draft.meta(created.or(stored.created)));
+        let mut meta = self.draft.meta(created.or(stored.created));
+        if O::IS_DERIVED && slot.is_some() && stored.version == meta.version {
+            if given.version == stored.version && given.updated != stored.updated {
+                let (table, key) = (O::TABLE, key_text(object.key()));
+                return Err(UpdateError::Superseded { table, key });
+            }
+            meta.updated = stored
+                .updated
+                .and_then(|it| it.checked_add(Duration::from_nanos(1)));
+        }
+        object.set_meta(meta);
         let new = DynObject::new::<S, O>(Arc::new(object));
         Ok(Arc::clone(
             self.draft.update(slot, new, given.version)?.typed(),
@@ -204,10 +213,8 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     /// the type of the closure's parameter is not enough to turn a `&String` into a `&str`.
     ///
     /// # Errors
-    /// [`UpdateError::NotFound`] if there is no such object. Otherwise like [`WriteTx::update`], except that the version always fits.
-    ///
-    /// # Panics
-    /// If the closure changes the primary key.
+    /// If there is no such object, or the closure changes the primary key. Otherwise like [`WriteTx::update`], except that the version
+    /// always fits.
     pub fn modify<O: Kind<S> + Clone>(
         &mut self,
         key: &O::Key,
@@ -226,9 +233,6 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     ///
     /// # Errors
     /// The error of the closure, or those of [`WriteTx::modify`]. The object is then unchanged.
-    ///
-    /// # Panics
-    /// If the closure succeeds, and has changed the primary key.
     pub fn try_modify<O: Kind<S> + Clone, T, E: From<UpdateError>>(
         &mut self,
         key: &O::Key,
@@ -243,11 +247,10 @@ impl<'a, S: Schema> WriteTx<'a, S> {
         let stored = self.draft.tables.get_mut::<O>(O::ORDINAL).row(slot);
         let (meta, mut object) = (stored.meta(), O::clone(stored));
         let value = change(&mut object)?;
-        assert!(
-            object.key() == key,
-            "a modification must not change the primary key, {}",
-            key_text(key)
-        );
+        if object.key() != key {
+            let (table, key) = (O::TABLE, key_text(key));
+            return Err(UpdateError::KeyChanged { table, key }.into());
+        }
         object.set_meta(meta);
         Ok((self.replace(Some(slot), object, None)?, value))
     }
@@ -260,9 +263,6 @@ impl<'a, S: Schema> WriteTx<'a, S> {
     ///
     /// # Errors
     /// Like [`WriteTx::modify`]. The rules are checked only for a change.
-    ///
-    /// # Panics
-    /// If the closure changes the primary key.
     pub fn modify_if_changed<O: Kind<S> + Clone + PartialEq>(
         &mut self,
         key: &O::Key,

@@ -68,16 +68,20 @@ impl WriterLock {
         self.fair.waiting()
     }
 
+    /// Whether this thread holds the lock.
+    #[inline]
+    pub(crate) fn is_held_here(&self) -> bool {
+        // Relaxed is enough: only this thread ever writes its own address.
+        self.holder.load(Ordering::Relaxed) == this_thread()
+    }
+
     /// Panics if this thread holds the lock. Otherwise returns the thread.
     fn refuse_nesting(&self) -> usize {
-        let this = THREAD.with(|thread| std::ptr::from_ref(thread).addr());
-        // Relaxed is enough: only this thread ever writes its own address.
-        assert_ne!(
-            self.holder.load(Ordering::Relaxed),
-            this,
+        assert!(
+            !self.is_held_here(),
             "a transaction was begun inside a transaction of the same store"
         );
-        this
+        this_thread()
     }
 
     fn held_by<'a>(&'a self, thread: usize, guard: FairGuard<'a>) -> WriterGuard<'a> {
@@ -106,6 +110,11 @@ impl WriterLock {
             .unwrap_or(u64::MAX)
             .max(1)
     }
+}
+
+#[inline]
+fn this_thread() -> usize {
+    THREAD.with(|thread| std::ptr::from_ref(thread).addr())
 }
 
 impl Drop for WriterGuard<'_> {

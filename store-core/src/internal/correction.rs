@@ -12,6 +12,7 @@ use tracing::Instrument as _;
 use crate::commit::draft::Draft;
 use crate::commit::trace::COMMITS;
 use crate::object::error::TransactionError;
+use crate::object::reference::ReferenceError;
 use crate::schema::Schema;
 use crate::schema::dyn_object::DynObject;
 use crate::schema::row::Row;
@@ -33,6 +34,9 @@ struct Correction {
     new: Option<Seen>,
     /// Otherwise the leader only tries it.
     is_confirmed: bool,
+    /// The number of further objects that the operator expects a cascade to delete. Release 0.3 sends none, and ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    cascade: Option<usize>,
     /// The sender's build. Release 0.3 sends none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     build: Option<u64>,
@@ -70,12 +74,14 @@ pub fn get<S: Schema>(state: &Snapshot<S>, ordinal: usize, key: &[u8]) -> Option
 }
 
 /// Returns the request for a change from `old` to `new`, or `None` if there is neither.
+///
+/// `confirmed` is the number of further objects that its cascade may delete. With `None`, the leader only tries the change.
 #[must_use]
 pub fn request<S: Schema>(
     store: &Store<S>,
     old: Option<&DynObject>,
     new: Option<&DynObject>,
-    is_confirmed: bool,
+    confirmed: Option<usize>,
 ) -> Option<Vec<u8>> {
     let object = old.or(new)?;
     let mut message = encode(&Correction {
@@ -84,7 +90,8 @@ pub fn request<S: Schema>(
         key: object.key(),
         old: old.map(Seen::of),
         new: new.map(Seen::of),
-        is_confirmed,
+        is_confirmed: confirmed.is_some(),
+        cascade: confirmed,
         build: Some(store.core.shared.program.build().0),
     });
     message.extend(new.map_or_default(DynObject::encoded));
@@ -184,7 +191,14 @@ impl Correction {
         {
             return Err(OTHER_BUILD.into());
         }
-        draft.correct(row, new)?;
+        draft.correct(row, new).map_err(|error| match error.rule() {
+            Some(ReferenceError::CascadeTooLarge { table, key, .. }) => format!(
+                "its cascade is too large for one transaction; first delete some of the objects that refer to it, such as {table} \
+                 `{key}`, or remove them all from an export"
+            ),
+            _ => error.to_string(),
+        })?;
+        draft.check_fits()?;
         // A cascade comes before its object.
         let (own, others) = draft.changes.split_last().ok_or(OTHER_BUILD)?;
         let mut corrected = Corrected {
@@ -196,6 +210,14 @@ impl Correction {
                 .cascade
                 .entry(change.object().table().to_owned())
                 .or_default() += 1;
+        }
+        if self
+            .cascade
+            .is_some_and(|expected| expected != others.len())
+        {
+            return Err(
+                "its cascade has changed meanwhile; repeat the command without `--yes`".into(),
+            );
         }
         if !self.is_confirmed {
             return Err(Stop::Tried(corrected));
@@ -223,11 +245,15 @@ mod tests {
 
     #[test]
     fn a_request_and_its_answer_keep_their_format() {
-        let bytes = include_bytes!("../../tests/fixtures/correction-1");
-        let (request, answer) = decode::<Correction>(bytes).unwrap();
-        let corrected = read_answer(answer).unwrap();
-        assert_eq!((&*request.table, corrected.cascade["run"]), ("job", 5));
-        let again = [encode(&request), encode(&Ok::<_, String>(corrected))];
-        assert_eq!(again.concat(), bytes);
+        for bytes in [
+            &include_bytes!("../../tests/fixtures/correction-1")[..],
+            include_bytes!("../../tests/fixtures/correction-1-cascade"),
+        ] {
+            let (request, answer) = decode::<Correction>(bytes).unwrap();
+            let corrected = read_answer(answer).unwrap();
+            assert_eq!((&*request.table, corrected.cascade["run"]), ("job", 5));
+            let again = [encode(&request), encode(&Ok::<_, String>(corrected))];
+            assert_eq!(again.concat(), bytes);
+        }
     }
 }

@@ -10,6 +10,8 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 
+use crate::object::excerpt::is_unprintable;
+
 /// A path shows at most this many characters of each name.
 const NAME_CHARS_MAX: usize = 60;
 /// The first check of a text covers this many more parts than the value keeps.
@@ -111,6 +113,23 @@ pub fn field_at(begin: &[u8]) -> Option<String> {
     Some(path(&parts, open))
 }
 
+/// Counts the values and the names within the outermost value. It only follows the punctuation; `serde_json` finds the errors.
+#[must_use]
+pub fn count_values(json: &[u8]) -> usize {
+    let mut bytes = json.iter().filter(|byte| !byte.is_ascii_whitespace());
+    let (mut count, mut is_string, mut is_due) = (0, false, false);
+    while let Some(byte) = bytes.next() {
+        count += usize::from(is_due && !b"]}".contains(byte));
+        is_due = !is_string && b"[{:,".contains(byte);
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_string = !is_string,
+            _ => {}
+        }
+    }
+    count
+}
+
 /// Whether two texts have each byte equally often, so that the order of a `HashMap` does not count.
 #[must_use]
 pub fn is_permutation(one: &[u8], other: &[u8]) -> bool {
@@ -196,7 +215,7 @@ fn path(parts: &[Part<'_>], at: usize) -> String {
     let names = ancestors(parts, at).filter_map(|at| match parts[at].step {
         Step::Name(name) => {
             let name = String::from_utf8_lossy(&name[..name.len().min(4 * NAME_CHARS_MAX)]);
-            let name = name.replace(char::is_control, "\u{fffd}");
+            let name = name.replace(is_unprintable, "\u{fffd}");
             Some(name.chars().take(NAME_CHARS_MAX).collect())
         }
         Step::Item(_) => None,

@@ -18,7 +18,7 @@ pub use self::rules::{check_created, check_updated};
 use crate::commit::options::StoreOptions;
 use crate::commit::store_state::StoreState;
 use crate::engine::Table;
-pub use crate::object::excerpt::excerpt;
+pub use crate::object::excerpt::{excerpt, is_unprintable};
 use crate::object::key::KeyBuf;
 use crate::object::purpose;
 use crate::object::query::Query;
@@ -115,6 +115,12 @@ pub fn program<S: Schema>(store: &crate::Store<S>) -> (u64, Vec<u8>) {
     (store.core.shared.build(), store.core.shared.formats())
 }
 
+/// Returns the build of a store, without the mark of a canary.
+#[must_use]
+pub fn build_of<S: Schema>(store: &crate::Store<S>) -> u64 {
+    store.core.shared.program.build().0
+}
+
 /// Returns a build that a member has reported without the mark of a canary, and whether it had that mark.
 #[must_use]
 pub const fn split_canary(build: u64) -> (u64, bool) {
@@ -171,8 +177,8 @@ pub fn encode_checked<O: Object>(object: &O, bytes: &mut Vec<u8>) -> Result<(), 
 
 /// Like [`stored`], for an object that a store has kept before.
 #[must_use]
-pub fn unchanged<S: Schema, O: Object>(object: O) -> DynObject {
-    DynObject::with((kind::<S, O>().object_type)(), Arc::new(object))
+pub fn unchanged<S: Schema, O: Object>(object: Arc<O>) -> DynObject {
+    DynObject::with((kind::<S, O>().object_type)(), object)
 }
 
 /// Decodes an object of any depth.
@@ -189,9 +195,34 @@ pub fn key(object: &DynObject) -> Vec<u8> {
     object.key()
 }
 
+/// Returns the primary key of an object, as errors and the log show it.
+#[must_use]
+pub fn key_text(object: &DynObject) -> String {
+    object.erased().key_text()
+}
+
+/// Returns the changes that lead from one state to another.
+#[must_use]
+pub fn difference<S: Schema>(from: &Snapshot<S>, to: &Snapshot<S>) -> Vec<crate::Event> {
+    from.any.root.tables.difference_to(&to.any.root.tables)
+}
+
+/// Returns the size limit of a store's transactions, if its log has one.
+#[must_use]
+pub fn payload_bytes_max<S: Schema>(store: &crate::Store<S>) -> Option<usize> {
+    store.core.proposer.limits().payload_bytes_max
+}
+
 /// Returns the table and the key of an object, as errors show them.
 pub fn name<O: Object>(object: &O) -> String {
     format!("{} {}", O::TABLE, object::key_text(object.key()))
+}
+
+/// Whether two objects have the same encoding, and whether they have it apart from the order of a `HashMap`.
+#[must_use]
+pub fn compare_encodings(one: &DynObject, other: &DynObject) -> (bool, bool) {
+    let (one, other) = (one.encoded(), other.encoded());
+    (one == other, object::distance(&one, &other) == 0)
 }
 
 /// Whether an object has this encoding, apart from the order of a `HashMap`.

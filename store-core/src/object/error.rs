@@ -163,6 +163,28 @@ pub enum CreateError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UpdateError {
+    /// The closure of a modification has changed the primary key.
+    #[error(
+        "a modification must not change the primary key of {table} {key}; create another object, and delete this one"
+    )]
+    #[non_exhaustive]
+    KeyChanged {
+        /// The table.
+        table: &'static str,
+        /// The stored primary key.
+        key: String,
+    },
+    /// The same transaction has written the object since the copy was read on which this update is based.
+    #[error(
+        "the update of {table} {key} would undo a later write of its own transaction; read the object again, or use `modify`"
+    )]
+    #[non_exhaustive]
+    Superseded {
+        /// The table.
+        table: &'static str,
+        /// The primary key.
+        key: String,
+    },
     /// A rule or a [reference](crate::ReferenceError) rejected it, or it does not survive its [encoding](crate::Object).
     #[error(transparent)]
     Rule(#[from] RuleError),

@@ -8,7 +8,9 @@
     expect(dead_code, reason = "only a stowed value asks")
 )]
 
+use std::any::TypeId;
 use std::cell::{Cell, RefCell};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use proposer::DecodeError;
 
@@ -50,6 +52,8 @@ thread_local! {
     static CONTEXT: Cell<Context> = const { Cell::new(Context { purpose: Purpose::Foreign, levels: 0 }) };
     /// Whether renewing has changed a value so far, or why the first one could not be read.
     static HAS_CHANGED: RefCell<Result<bool, DecodeError>> = const { RefCell::new(Ok(false)) };
+    /// The sum of a hash of the type of each stowed value that this thread has serialized.
+    static STOWED_TYPES: Cell<u64> = const { Cell::new(0) };
     static IS_FOUND: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -116,6 +120,18 @@ pub(crate) fn meets_stowed(encode: impl FnOnce()) -> bool {
     IS_FOUND.set(false);
     with(Purpose::Searching, encode);
     IS_FOUND.get()
+}
+
+/// Runs an encoder, and also returns a sum of the types of the stowed values that it has met.
+#[inline]
+pub(crate) fn with_stowed_types<R>(encode: impl FnOnce() -> R) -> (R, u64) {
+    let before = STOWED_TYPES.get();
+    (encode(), STOWED_TYPES.get().wrapping_sub(before))
+}
+
+pub(in crate::object) fn report_type(of: TypeId) {
+    let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(of);
+    STOWED_TYPES.set(STOWED_TYPES.get().wrapping_add(hash));
 }
 
 pub(in crate::object) fn report_found() {

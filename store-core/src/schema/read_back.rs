@@ -12,8 +12,10 @@ use proposer::DecodeError;
 
 use crate::object::caught::caught;
 use crate::object::codec::findings::Findings;
+use crate::object::codec::fragile::OTHER_STOWED_TYPE;
 use crate::object::error::{RuleError, Unreadable};
 use crate::object::fit::bytes::is_reordered;
+use crate::object::purpose::with_stowed_types;
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance, with_buffer};
 use crate::schema::codec::Record;
 use crate::schema::dyn_object::DynObject;
@@ -48,11 +50,17 @@ fn write(object: &mut DynObject, records: &mut Records) -> Result<Body, DecodeEr
         }
     }
     with_buffer(|bytes| {
-        let encoded = object.erased().encode_checked(bytes);
+        let (encoded, stowed_types) = with_stowed_types(|| object.erased().encode_checked(bytes));
         let found = encoded.map_err(RuleError::into_source)?;
         // An exact table gets no exception for a fragile value, because its writer would keep another object than its followers.
         if !kind.is_exact || !found.fragile.is_none() {
-            settle(object, bytes, found)?;
+            let given = (stowed_types != 0).then(|| object.clone());
+            let kept_types = settle(object, bytes, found)?;
+            // The first pass visits a deep object twice, so only a plain pass decides.
+            let is_other = |given: DynObject| with_stowed_types(|| given.encoded()).1 != kept_types;
+            if kept_types != stowed_types && given.is_some_and(is_other) {
+                return Err(OTHER_STOWED_TYPE.into());
+            }
         } else if tests_promise(object) {
             test_exact(object, bytes, bytes.len())?;
         }
@@ -131,23 +139,30 @@ pub(crate) fn only_reorders(change: &Event) -> bool {
 }
 
 /// Replaces an object by its decoded copy until that no longer changes. `bytes` is the encoding of the object, before and after.
-fn settle(object: &mut DynObject, bytes: &mut Vec<u8>, found: Findings) -> Result<(), DecodeError> {
+///
+/// Returns the sum of the types of its stowed values.
+fn settle(
+    object: &mut DynObject,
+    bytes: &mut Vec<u8>,
+    found: Findings,
+) -> Result<u64, DecodeError> {
     with_buffer(|again| {
+        let mut stowed_types = 0;
         for round in 0..=ROUND_TRIP_CHANGES_MAX {
             *object = match copy_of(object, bytes) {
                 Ok(copy) if round == 0 && found.accepts_copies => copy,
                 copy => accepted(object, copy)?,
             };
             again.clear();
-            object.erased().encode(again);
+            ((), stowed_types) = with_stowed_types(|| object.erased().encode(again));
             mem::swap(bytes, again);
             // A `HashMap` may never come back in the same order.
             if is_alike(object.kind(), bytes, again) {
-                return check_fragile(found, object);
+                return check_fragile(found, object).map(|()| stowed_types);
             }
         }
         if is_permutation(bytes, again) && has_random_order(object, bytes) {
-            return check_fragile(found, object);
+            return check_fragile(found, object).map(|()| stowed_types);
         }
         Err(RESTLESS.into())
     })

@@ -93,7 +93,7 @@ impl<'a> Refusal<'a> {
         }
         let finding = self.fields.entry(field).or_insert_with(|| Finding {
             table: kind.table(),
-            key: excerpt(&object.erased().key_text()).to_string(),
+            key: excerpt(&object.erased().key_text()),
             objects: 0,
             path: path.to_owned(),
             format: kind.format,

@@ -84,9 +84,6 @@ impl<S: Schema> Store<S> {
     /// If the closure returns an error, or a transaction is not committed. Earlier transactions stay committed; the error
     /// says how many.
     ///
-    /// # Panics
-    /// If called inside a transaction of the same store.
-    ///
     /// # Blocking
     /// Waits until the log has committed every transaction. Holds the writer lock between steps.
     pub fn batch<E>(
@@ -94,7 +91,7 @@ impl<S: Schema> Store<S> {
         batch: impl FnOnce(&mut Batch<'_, S>) -> Result<(), E>,
     ) -> Result<BatchReport, BatchError<E>> {
         let _timer = self.core.shared.options.timer(Operation::Batch);
-        self.check_process().map_err(|reason| BatchError {
+        self.core.check_writer().map_err(|reason| BatchError {
             committed: BatchReport::default(),
             cause: TransactionError::Aborted(reason),
         })?;
@@ -121,13 +118,13 @@ impl<S: Schema> Batch<'_, S> {
     /// Runs one atomic step. If it returns an error, its changes are undone and the batch continues.
     ///
     /// The returned value is available at once, but it is committed only with the batch. If the open transaction has no room for the
-    /// step, the step is undone and runs again in the next transaction.
+    /// step, the step is undone and runs again in the next transaction. So take an item from your queue before the step, and not in it.
     ///
     /// # Errors
     /// Returns the error of the step.
     pub fn step<T, E>(
         &mut self,
-        mut step: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
+        step: impl Fn(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<T, E> {
         let draft = self.any.draft();
         let (limits, is_first) = (draft.setting.limits, draft.changes.is_empty());

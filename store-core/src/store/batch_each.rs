@@ -32,6 +32,19 @@ pub enum EachError<E> {
     },
 }
 
+type Results<T, E> = Vec<Result<T, ItemError<E>>>;
+
+/// Why [`Store::batch_map`] has stopped.
+#[derive(Debug, thiserror::Error)]
+#[error("the batch has stopped at the item with index {}: {cause}", results.len())]
+#[non_exhaustive]
+pub struct MapError<T, E> {
+    /// The results of the first items. After [`TransactionError::Unknown`], some further items may be committed.
+    pub results: Vec<Result<T, ItemError<E>>>,
+    /// The failure of the transaction.
+    pub cause: TransactionError<!>,
+}
+
 /// An item whose changes were undone.
 #[derive(Debug, PartialEq, Eq)]
 pub struct FailedItem<E> {
@@ -83,45 +96,72 @@ impl<S: Schema> Store<S> {
     ///
     /// Prefer it to [`Store::batch`] if one bad item must not stop the others: if `apply` returns an error, its changes are undone, and
     /// the other items still commit. Like the closure of [`Store::update`], `apply` may run several times for one commit.
+    /// [`Store::batch_map`] returns a value for each item.
     ///
     /// # Errors
     /// If any item fails, with each such item and its error. Also if a transaction is not committed; earlier ones stay committed.
-    ///
-    /// # Panics
-    /// Like [`Store::batch`].
     ///
     /// # Blocking
     /// Like [`Store::batch`].
     pub fn batch_each<I, E>(
         &self,
         items: &[I],
-        mut apply: impl FnMut(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
+        apply: impl Fn(&mut WriteTx<'_, S>, &I) -> Result<(), E>,
     ) -> Result<(), EachError<E>> {
-        let mut failed = Vec::new();
-        let mut next = 0;
+        let (results, cause) = match self.batch_map(items, apply) {
+            Ok(results) => (results, None),
+            Err(MapError { results, cause }) => (results, Some(cause)),
+        };
+        let next = results.len();
+        let errors = results.into_iter().map(Result::err).enumerate();
+        let failed = Vec::from_iter(errors.filter_map(|(index, error)| {
+            Some(FailedItem {
+                index,
+                error: error?,
+            })
+        }));
+        match cause {
+            Some(cause) => Err(EachError::Stopped {
+                next,
+                failed,
+                cause,
+            }),
+            None if failed.is_empty() => Ok(()),
+            None => Err(EachError::Items(failed)),
+        }
+    }
+
+    /// Like [`Store::batch_each`], but returns the result of each item, in their order. An item with a value is committed.
+    ///
+    /// # Errors
+    /// If a transaction is not committed. Earlier ones stay committed.
+    ///
+    /// # Blocking
+    /// Like [`Store::batch`].
+    pub fn batch_map<I, T, E>(
+        &self,
+        items: &[I],
+        apply: impl Fn(&mut WriteTx<'_, S>, &I) -> Result<T, E>,
+    ) -> Result<Results<T, E>, MapError<T, E>> {
+        let mut results = Vec::with_capacity(items.len());
         let mut refused_above = usize::MAX;
         let mut may_exempt = true;
-        while next < items.len() {
-            let end = items.len().min(next + ITEMS_IN_FLIGHT_MAX);
-            let mut applied = Vec::new();
+        while results.len() < items.len() {
+            let first = results.len();
             let result = self.batch(|batch| {
-                for (index, item) in (next..end).zip(&items[next..]) {
-                    match batch.step(|tx| within_limit(tx, may_exempt, |tx| apply(tx, item))) {
-                        Ok(()) => applied.push(index),
-                        Err(error) => failed.push(FailedItem { index, error }),
-                    }
+                for item in items[first..].iter().take(ITEMS_IN_FLIGHT_MAX) {
+                    results
+                        .push(batch.step(|tx| within_limit(tx, may_exempt, |tx| apply(tx, item))));
                 }
                 Ok(())
             });
             let Err(error) = result else {
-                next = end;
                 continue;
             };
             // An item after the last committed one may have failed because of changes that are now lost.
-            next = applied[..error.committed.steps]
-                .last()
-                .map_or(next, |last| last + 1);
-            failed.retain(|item| item.index < next);
+            let applied = (first..results.len()).filter(|at| results[*at].is_ok());
+            let last_committed = applied.take(error.committed.steps).last();
+            results.truncate(last_committed.map_or(first, |last| last + 1));
             match error.cause {
                 // The log has now told its limit, so the next transactions fit.
                 TransactionError::Aborted(AbortReason::TooLarge { max, .. })
@@ -133,29 +173,19 @@ impl<S: Schema> Store<S> {
                 TransactionError::Aborted(AbortReason::TooLarge { .. }) if may_exempt => {
                     may_exempt = false;
                 }
-                cause => {
-                    return Err(EachError::Stopped {
-                        next,
-                        failed,
-                        cause,
-                    });
-                }
+                cause => return Err(MapError { results, cause }),
             }
         }
-        if failed.is_empty() {
-            Ok(())
-        } else {
-            Err(EachError::Items(failed))
-        }
+        Ok(results)
     }
 }
 
 /// Applies an item, and fails if its changes alone exceed the limits of a transaction.
-fn within_limit<S: Schema, E>(
+fn within_limit<S: Schema, T, E>(
     tx: &mut WriteTx<'_, S>,
     may_exempt: bool,
-    apply: impl FnOnce(&mut WriteTx<'_, S>) -> Result<(), E>,
-) -> Result<(), ItemError<E>> {
+    apply: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
+) -> Result<T, ItemError<E>> {
     let bytes_before = tx.bytes();
     let changes_before = tx.changes().len();
     tx.draft.has_met_too_large = false;
@@ -163,9 +193,11 @@ fn within_limit<S: Schema, E>(
     let excess = (tx.bytes() - bytes_before).saturating_sub(tx.draft.setting.limits.bytes);
     let has_too_many = tx.changes().len() - changes_before > tx.draft.setting.limits.changes;
     match applied {
-        Ok(()) if has_too_many => Err(ItemError::TooLarge),
-        Ok(()) if excess == 0 => Ok(()),
-        Ok(()) if may_exempt && excess <= exempt_len(&tx.changes()[changes_before..]) => Ok(()),
+        Ok(_) if has_too_many => Err(ItemError::TooLarge),
+        Ok(value) if excess == 0 => Ok(value),
+        Ok(value) if may_exempt && excess <= exempt_len(&tx.changes()[changes_before..]) => {
+            Ok(value)
+        }
         Err(error) if !tx.draft.has_met_too_large => Err(ItemError::Rejected(error)),
         _ => Err(ItemError::TooLarge),
     }

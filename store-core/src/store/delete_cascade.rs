@@ -36,9 +36,6 @@ impl<S: Schema> Store<S> {
     /// If a reference or a rule refuses a deletion, a cycle is [too large](crate::ReferenceError::PortionTooLarge), or a transaction is not
     /// committed. Earlier portions stay deleted; the error counts their objects as [`steps`](BatchReport::steps).
     ///
-    /// # Panics
-    /// If called inside a transaction of the same store.
-    ///
     /// # Blocking
     /// Blocks until the log has committed the last portion. Other writers wait during the check, which takes time in proportion to the
     /// cascade.
@@ -48,7 +45,7 @@ impl<S: Schema> Store<S> {
     ) -> Result<Deleted, BatchError<DeleteError>> {
         let mut deletion = Deletion::default();
         loop {
-            let outcome = self.update(|tx| deletion.portion::<S, O>(tx, key));
+            let outcome = self.update_mut(|tx| deletion.portion::<S, O>(tx, key));
             if let Some(deleted) = deletion.advance(outcome)? {
                 return Ok(deleted);
             }
@@ -68,7 +65,7 @@ impl<S: Schema> Store<S> {
     ) -> Result<Deleted, BatchError<DeleteError>> {
         let mut deletion = Deletion::default();
         loop {
-            let portion = self.update_async(|tx| deletion.portion::<S, O>(tx, key));
+            let portion = self.update_mut_async(|tx| deletion.portion::<S, O>(tx, key));
             let outcome = portion.await;
             if let Some(deleted) = deletion.advance(outcome)? {
                 return Ok(deleted);

@@ -45,7 +45,7 @@ impl<S: Schema> Store<S> {
     /// [`steps`](BatchReport::steps). It is safe to call this again, unless the query has a limit.
     ///
     /// # Panics
-    /// If called inside a transaction of the same store, or if the query uses an index that the table does not have.
+    /// If the query uses an index that the table does not have.
     ///
     /// # Blocking
     /// Blocks until the log has committed the last portion.
@@ -55,7 +55,7 @@ impl<S: Schema> Store<S> {
     ) -> Result<Deleted, BatchError<DeleteError>> {
         let mut deletion = Deletion::new(self.partial_view().tables().table::<O>(), query.into());
         loop {
-            let outcome = self.update(|tx| deletion.portion(tx));
+            let outcome = self.update_mut(|tx| deletion.portion(tx));
             if let Some(deleted) = deletion.advance(outcome)? {
                 return Ok(deleted);
             }
@@ -75,7 +75,7 @@ impl<S: Schema> Store<S> {
     ) -> Result<Deleted, BatchError<DeleteError>> {
         let mut deletion = Deletion::new(self.partial_view().tables().table::<O>(), query.into());
         loop {
-            let outcome = self.update_async(|tx| deletion.portion(tx)).await;
+            let outcome = self.update_mut_async(|tx| deletion.portion(tx)).await;
             if let Some(deleted) = deletion.advance(outcome)? {
                 return Ok(deleted);
             }

@@ -51,10 +51,11 @@ mod old_objects;
 pub(crate) mod replay;
 pub(crate) mod restore_error;
 
+use std::any::Any;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use proposer::process::Process;
 use proposer::{AbortReason, Limits, Proposer};
@@ -113,11 +114,25 @@ pub(crate) struct Core {
     has_state: AtomicBool,
     /// The tables whose expiry the program runs by itself.
     own_expiry: Mutex<Vec<&'static str>>,
+    /// See [`Store::dispatcher`].
+    dispatcher: Mutex<Option<Weak<dyn Any + Send + Sync>>>,
 }
 
 impl Core {
     fn check_process(&self) -> Result<(), AbortReason> {
         self.limits.process.map_or(Ok(()), Process::check)
+    }
+
+    /// Checks that this thread may begin a transaction.
+    #[inline]
+    fn check_writer(&self) -> Result<(), AbortReason> {
+        self.check_process()?;
+        if self.shared.writer_lock.is_held_here() {
+            // On other logs, a predicate runs without that lock.
+            self.shared.refuse_in_predicate("changed");
+            return Err(AbortReason::Nested);
+        }
+        Ok(())
     }
 }
 
@@ -146,6 +161,13 @@ impl<S: Schema> Store<S> {
     pub fn own_expiry(&self) -> MutexGuard<'_, Vec<&'static str>> {
         let tables = self.core.own_expiry.lock();
         tables.unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// For `store-service`: returns the place of the one handler that all `Commands` of this store share.
+    #[doc(hidden)]
+    pub fn dispatcher(&self) -> MutexGuard<'_, Option<Weak<dyn Any + Send + Sync>>> {
+        let dispatcher = self.core.dispatcher.lock();
+        dispatcher.unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -19,8 +19,8 @@ impl<S: Schema> Store<S> {
     /// The result is that of [`WriteTx::modify`] in a transaction of its own. But the object is copied, changed and checked before the writer
     /// lock, so several threads can work on large objects at once. The object's `meta.updated` is the time at which that work began.
     ///
-    /// If the object has changed meanwhile, the closure runs again, under the lock. So a contended key makes progress, and the closure must
-    /// have no side effects.
+    /// If the object has changed meanwhile, the closure runs again, under the lock. So a contended key makes progress. To learn what the
+    /// closure has done, such as whether it has claimed a job, return that from the closure of [`Store::try_modify`].
     ///
     /// ```
     /// # use store_core::{Meta, Object, Store, schema};
@@ -37,17 +37,14 @@ impl<S: Schema> Store<S> {
     /// # Errors
     /// Those of [`WriteTx::modify`] and of [`Store::update`].
     ///
-    /// # Panics
-    /// If the closure changes the primary key, or if called inside a transaction of the same store.
-    ///
     /// # Blocking
     /// Like [`Store::update`].
     pub fn modify<O: Kind<S> + Clone>(
         &self,
         key: &O::Key,
-        change: impl FnMut(&mut O),
+        change: impl Fn(&mut O),
     ) -> Result<Committed<Arc<O>>, TransactionError<UpdateError>> {
-        self.try_modify(key, infallible(change))
+        self.try_modify(key, infallible(change)).map(without_value)
     }
 
     /// Async version of [`Store::modify`]. It waits and is cancelled like [`Store::update_async`].
@@ -57,46 +54,57 @@ impl<S: Schema> Store<S> {
     pub async fn modify_async<O: Kind<S> + Clone>(
         &self,
         key: &O::Key,
-        change: impl FnMut(&mut O),
+        change: impl Fn(&mut O),
     ) -> Result<Committed<Arc<O>>, TransactionError<UpdateError>> {
-        self.try_modify_async(key, infallible(change)).await
+        self.try_modify_async(key, infallible(change))
+            .await
+            .map(without_value)
     }
 
-    /// Like [`Store::modify`], but the closure may fail, for example to change a stowed field. An error counts only under the lock, so a
-    /// closure that fails runs twice.
+    /// Like [`Store::modify`], but the closure may fail, and returns a value. Returns the new object as stored, and the value of the run that
+    /// has made it. An error counts only under the lock, so a closure that fails runs twice.
     ///
     /// # Errors
     /// The error of the closure, or those of [`Store::modify`].
-    pub fn try_modify<O: Kind<S> + Clone, E: From<UpdateError>>(
+    pub fn try_modify<O: Kind<S> + Clone, T, E: From<UpdateError>>(
         &self,
         key: &O::Key,
-        change: impl FnMut(&mut O) -> Result<(), E>,
-    ) -> Result<Committed<Arc<O>>, TransactionError<E>> {
-        self.update(self.modification(key, change))
+        change: impl Fn(&mut O) -> Result<T, E>,
+    ) -> Result<Committed<(Arc<O>, T)>, TransactionError<E>> {
+        self.update_mut(self.modification(key, change))
     }
 
     /// Async version of [`Store::try_modify`].
     ///
     /// # Errors
     /// Like [`Store::try_modify`].
-    pub async fn try_modify_async<O: Kind<S> + Clone, E: From<UpdateError>>(
+    pub async fn try_modify_async<O: Kind<S> + Clone, T, E: From<UpdateError>>(
         &self,
         key: &O::Key,
-        change: impl FnMut(&mut O) -> Result<(), E>,
-    ) -> Result<Committed<Arc<O>>, TransactionError<E>> {
-        self.update_async(self.modification(key, change)).await
+        change: impl Fn(&mut O) -> Result<T, E>,
+    ) -> Result<Committed<(Arc<O>, T)>, TransactionError<E>> {
+        self.update_mut_async(self.modification(key, change)).await
     }
 
     /// Prepares an update, and returns its transaction.
-    fn modification<O: Kind<S> + Clone, E: From<UpdateError>>(
+    fn modification<O: Kind<S> + Clone, T, E: From<UpdateError>>(
         &self,
         key: &O::Key,
-        mut change: impl FnMut(&mut O) -> Result<(), E>,
-    ) -> impl FnMut(&mut WriteTx<'_, S>) -> Result<Arc<O>, E> {
-        let mut prepared = self.prepare(key, &mut |object| change(object).is_ok());
-        move |tx| match prepared.take().and_then(|it| tx.draft.apply_prepared(it)) {
-            Some(stored) => Ok(Arc::clone(stored?.typed())),
-            None => Ok(tx.try_modify(key, &mut change)?.0),
+        change: impl Fn(&mut O) -> Result<T, E>,
+    ) -> impl FnMut(&mut WriteTx<'_, S>) -> Result<(Arc<O>, T), E> {
+        let mut value = None;
+        let prepared = self.prepare(key, &mut |object| {
+            value = change(object).ok();
+            value.is_some()
+        });
+        let mut prepared = prepared.zip(value);
+        move |tx| {
+            if let Some((prepared, value)) = prepared.take()
+                && let Some(stored) = tx.draft.apply_prepared(prepared)
+            {
+                return Ok((Arc::clone(stored?.typed()), value));
+            }
+            tx.try_modify(key, &change)
         }
     }
 
@@ -128,7 +136,20 @@ impl<S: Schema> Store<S> {
     }
 }
 
-fn infallible<O>(mut change: impl FnMut(&mut O)) -> impl FnMut(&mut O) -> Result<(), UpdateError> {
+fn without_value<O>(done: Committed<(Arc<O>, ())>) -> Committed<Arc<O>> {
+    let Committed {
+        value: (value, ()),
+        version,
+        epoch,
+    } = done;
+    Committed {
+        value,
+        version,
+        epoch,
+    }
+}
+
+fn infallible<O>(change: impl Fn(&mut O)) -> impl Fn(&mut O) -> Result<(), UpdateError> {
     move |object| {
         change(object);
         Ok(())

@@ -34,7 +34,9 @@ impl<S: Schema> Store<S> {
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
-        self.check_process().map_err(TransactionError::Aborted)?;
+        self.core
+            .check_writer()
+            .map_err(TransactionError::Aborted)?;
         let mut open = self.core.begin();
         open.begin_epoch(Epoch::ZERO);
         if !open.leap(Version::ZERO) {

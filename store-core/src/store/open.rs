@@ -72,6 +72,7 @@ impl Core {
             proposer: proposer.into(),
             has_state: AtomicBool::new(false),
             own_expiry: Mutex::default(),
+            dispatcher: Mutex::default(),
         });
         let is_read_replica = &core.shared.program.is_read_replica;
         is_read_replica.store(core.limits.is_read_replica, Ordering::Relaxed);

@@ -21,8 +21,9 @@ use crate::wait::wait_for::{Versions, WaitFor};
 impl<S: Schema> Store<S> {
     /// Returns the committed state. In a cluster, it may be a moment behind other members; [`Store::view_latest`] is not.
     ///
-    /// A new member of a cluster [has no state](Snapshot::has_state) yet, and queries on its snapshot panic. So use [`Store::try_view`] in code
-    /// that such a member runs, such as the handler of a request.
+    /// A new member of a cluster [has no state](Snapshot::has_state) yet. The tasks of a `Service` begin only once it has one, and a handler
+    /// behind `serve` of `store-inspect` answers with status 503 at its first query. Any other query on its snapshot panics, so use
+    /// [`Store::try_view`] there.
     ///
     /// # Complexity
     /// O(1). Never waits for writers or other readers. A thread that has dropped its snapshots costs the writers nothing.

@@ -203,7 +203,7 @@ impl Core {
 
     /// Returns a backup, which shares its equal objects with the current state. The key defaults to that of the log.
     fn read_saved(&self, from: &mut dyn Read, key: Option<Key>) -> Result<Root, RestoreStateError> {
-        self.check_process().map_err(TransactionError::Aborted)?;
+        self.check_writer().map_err(TransactionError::Aborted)?;
         let key = key.or_else(|| self.proposer.key());
         let usage = self.shared.pipeline().usage();
         let intake = usage.and_then(Intake::new).map(Mutex::new);
@@ -249,7 +249,7 @@ impl Core {
         is_own: bool,
         amend: Option<AnyAmend<'_>>,
     ) -> Result<Version, RestoreStateError> {
-        self.check_process().map_err(TransactionError::Aborted)?;
+        self.check_writer().map_err(TransactionError::Aborted)?;
         self.check_size(tables).map_err(TransactionError::Aborted)?;
         if !is_own {
             self.raise_term(saved)?;

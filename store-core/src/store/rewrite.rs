@@ -31,7 +31,7 @@ impl<S: Schema> Store<S> {
 
 impl Core {
     pub(crate) fn rewrite(&self, ordinal: usize) -> Result<usize, TransactionError<UpdateError>> {
-        self.check_process().map_err(TransactionError::Aborted)?;
+        self.check_writer().map_err(TransactionError::Aborted)?;
         // This fails on a follower, and lets the snapshot have all that earlier leaders have written.
         self.begin()
             .discard()

@@ -19,7 +19,8 @@ impl<S: Schema> Store<S> {
     /// Runs a closure as a transaction, and returns when it is committed.
     ///
     /// The closure sees the writes of earlier transactions that are still in flight. If the log aborts one of them, the store retries the
-    /// closure, for up to [`attempts_max`](crate::StoreOptions::attempts_max) attempts. So the closure must have no side effects.
+    /// closure, for up to [`attempts_max`](crate::StoreOptions::attempts_max) attempts. So the closure is an `Fn`, and can neither change
+    /// nor consume what it captures. Return what you need from it, or use [`Store::submit`], which runs its closure once.
     ///
     /// ```
     /// # use store_core::{Meta, Object, Store, schema};
@@ -38,14 +39,24 @@ impl<S: Schema> Store<S> {
     /// any member, send a command of `store-service`. To change only one object, prefer [`Store::modify`].
     ///
     /// # Errors
-    /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.
+    /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown. Inside a transaction of the same
+    /// store, it fails with [`Nested`](crate::AbortReason::Nested).
     ///
     /// # Panics
-    /// If called inside a transaction of the same store. If the closure panics, the store is unchanged.
+    /// If the closure does. The store is then unchanged.
     ///
     /// # Blocking
     /// Blocks until the log has committed the transaction. An idle `Journal`, or log in PostgreSQL, commits it on this thread.
     pub fn update<T, E>(
+        &self,
+        transaction: impl Fn(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> Result<Committed<T>, TransactionError<E>> {
+        self.update_mut(transaction)
+    }
+
+    /// For our other crates: like [`Store::update`], for a closure that keeps a state from one attempt to the next.
+    #[doc(hidden)]
+    pub fn update_mut<T, E>(
         &self,
         mut transaction: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
@@ -70,10 +81,10 @@ impl<S: Schema> Store<S> {
     /// The task's own closure does occupy the thread. If it may be slow, call [`Store::update`] on a blocking thread instead.
     ///
     /// # Errors
-    /// If the closure returns an error, or the transaction was not committed, or its outcome is unknown.
+    /// Like [`Store::update`].
     ///
     /// # Panics
-    /// If polled inside a transaction of the same store. If the closure panics, the store is unchanged.
+    /// Like [`Store::update`].
     ///
     /// # Cancel safety
     /// Dropping the future before the closure has run cancels the transaction. Dropping it later only loses the result.
@@ -96,7 +107,16 @@ impl<S: Schema> Store<S> {
     ///     spawn_blocking(move || store.restore(saved.as_slice())).await
     /// }
     /// ```
-    pub async fn update_async<T, E>(
+    pub fn update_async<T, E>(
+        &self,
+        transaction: impl Fn(&mut WriteTx<'_, S>) -> Result<T, E>,
+    ) -> impl Future<Output = Result<Committed<T>, TransactionError<E>>> {
+        self.update_mut_async(transaction)
+    }
+
+    /// Async version of [`Store::update_mut`].
+    #[doc(hidden)]
+    pub async fn update_mut_async<T, E>(
         &self,
         mut transaction: impl FnMut(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
@@ -115,7 +135,7 @@ impl<S: Schema> Store<S> {
     /// Prefer it to [`Store::update`] if one thread has many transactions, which can then share a flush.
     ///
     /// # Panics
-    /// If called inside a transaction of the same store. If the closure panics, the store is unchanged.
+    /// Like [`Store::update`].
     ///
     /// # Blocking
     /// Blocks while the closure of another transaction runs, and while the number of transactions in flight is at its limit,
@@ -132,7 +152,7 @@ impl<S: Schema> Store<S> {
         caller: Caller,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Pending<T, E> {
-        match self.check_process() {
+        match self.core.check_writer() {
             Ok(()) => self.core.begin().run(caller, transaction),
             Err(reason) => Pending::aborted(reason),
         }
@@ -143,7 +163,9 @@ impl<S: Schema> Store<S> {
         &self,
         transaction: impl FnOnce(&mut WriteTx<'_, S>) -> Result<T, E>,
     ) -> Result<Committed<T>, TransactionError<E>> {
-        self.check_process().map_err(TransactionError::Aborted)?;
+        self.core
+            .check_writer()
+            .map_err(TransactionError::Aborted)?;
         let mut place = PlaceInLine::new(&self.core.shared);
         let locked = poll_fn(|context| place.poll_lock_writer(context)).await;
         let pending = self.core.begin_with(locked).run(Caller::Other, transaction);
@@ -159,7 +181,7 @@ impl<S: Schema> Store<S> {
 }
 
 impl Core {
-    /// Waits for room, takes the writer lock, and begins a transaction on the tip. The caller has checked the process.
+    /// Waits for room, takes the writer lock, and begins a transaction on the tip. The caller has called `check_writer`.
     pub(super) fn begin(&self) -> OpenTransaction<'_> {
         self.begin_with(self.shared.lock_writer())
     }

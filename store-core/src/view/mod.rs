@@ -44,6 +44,7 @@ pub(crate) mod groups;
 pub(crate) mod key_page;
 pub(crate) mod key_token;
 pub(crate) mod longest_prefix;
+pub(crate) mod no_state;
 pub(crate) mod owned_rows;
 mod page_start;
 pub(crate) mod pagination;

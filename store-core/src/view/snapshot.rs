@@ -7,6 +7,7 @@ use proposer::{Epoch, LogPosition, Version};
 
 use crate::schema::Schema;
 use crate::schema::tables::{StateView, Tables};
+use crate::view::no_state;
 use crate::view::pagination::PageError;
 use crate::view::read::Read;
 use crate::view::read::sealed::Sealed;
@@ -165,6 +166,7 @@ impl<S: Schema> Read for Snapshot<S> {
 
 #[cold]
 fn refuse_query() -> ! {
+    no_state::leave_if_caught();
     panic!(
         "a query cannot be answered, because this member has no state yet; call `try_view` instead of `view`, or first wait with \
          `wait_for(Version::ZERO)`"

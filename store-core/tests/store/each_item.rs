@@ -102,3 +102,24 @@ fn an_item_with_too_many_changes_does_not_stop_the_others() {
     assert_matches!(failures(ended)[..], [(1, ItemError::TooLarge)]);
     assert_eq!(store.view().len::<Host>(), 5);
 }
+
+/// The hosts need several transactions, so some closures run twice.
+#[test]
+fn each_item_has_the_value_of_its_committed_run() {
+    let store = Store::<Tables>::new(Loopback::new()).unwrap();
+    let ids = Vec::from_iter(0..1_000);
+    let results = store.batch_map(&ids, |tx, &id| {
+        let (address, notes) = (id % 900, "x".repeat(8_000));
+        tx.create(Host {
+            id,
+            address,
+            notes,
+            ..Host::default()
+        })
+        .map(|it| it.meta.version)
+    });
+    let stored = |id| store.view().get::<Host>(id).map(|it| it.meta.version);
+    let versions = Vec::from_iter(results.unwrap().into_iter().map(Result::ok));
+    assert_eq!(versions, Vec::from_iter(ids.iter().map(stored)));
+    assert!(versions[0] < versions[899] && versions[900].is_none());
+}

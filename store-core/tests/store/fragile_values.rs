@@ -131,12 +131,8 @@ fn a_number_that_only_one_feature_of_serde_json_reads_is_refused() {
 
 /// Saves one object, and opens the result with another release.
 fn upgraded<Old: Schema, New: Schema>(object: impl Kind<Old>) -> Store<New> {
-    let (old, mut saved, mut object) = (
-        Store::<Old>::new(Loopback::new()).unwrap(),
-        Vec::new(),
-        Some(object),
-    );
-    old.update(|tx| tx.create(object.take().unwrap())).unwrap();
+    let (old, mut saved) = (Store::<Old>::new(Loopback::new()).unwrap(), Vec::new());
+    old.submit(|tx| tx.create(object)).wait().unwrap();
     old.save(&mut saved).unwrap();
     let new = Store::new(Loopback::new()).unwrap();
     new.restore(&saved[..]).unwrap();

@@ -224,7 +224,7 @@ proptest! {
             match step {
                 Step::Commit(writes) => {
                     let mut changed = false;
-                    store.update(|tx| {
+                    store.update_mut(|tx| {
                         for write in writes {
  perform(tx, &mut model, write);
 }
@@ -237,7 +237,7 @@ proptest! {
                 }
                 Step::Abort(writes) => {
                     let mut dropped = model.clone();
-                    let aborted = store.update(|tx| {
+                    let aborted = store.update_mut(|tx| {
                         for write in writes {
  perform(tx, &mut dropped, write);
 }
@@ -256,13 +256,15 @@ proptest! {
                 Step::Batch(steps) => {
                     let done = store.batch(|batch| {
                         steps.iter().try_for_each(|writes| {
-                            batch.step(|tx| {
+                            model = batch.step(|tx| {
+                                let mut after = model.clone();
                                 for write in writes {
-                                    perform(tx, &mut model, write);
+                                    perform(tx, &mut after, write);
                                 }
-                                compare(tx, &model);
-                                Ok::<_, ()>(())
-                            })
+                                compare(tx, &after);
+                                Ok::<_, ()>(after)
+                            })?;
+                            Ok::<_, ()>(())
                         })
                     });
                     prop_assert_eq!(done.expect("no step returns an error").steps, steps.len());

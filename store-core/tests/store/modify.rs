@@ -1,6 +1,7 @@
 //! `Store::modify` has the result of the same change in a transaction, also if the object changes while its closure runs.
 
 use std::assert_matches;
+use std::cell::Cell;
 use std::sync::Arc;
 use std::thread;
 
@@ -46,17 +47,16 @@ fn count(store: &Store<Tables>, id: u64) {
 #[test]
 fn the_closure_runs_again_only_if_its_object_has_changed() {
     for (changed, expected) in [(0, (2, 2)), (1, (1, 1))] {
-        let (store, mut runs) = (store(), 0);
+        let (store, runs) = (store(), Cell::new(0));
         let done = store.modify::<Counter>(&0, |counter| {
-            runs += 1;
-            if runs == 1 {
-                // Under the lock, this would panic.
+            if runs.replace(runs.get() + 1) == 0 {
+                // Under the lock, this would fail.
                 count(&store, changed);
             }
             counter.count += 1;
         });
         let (done, view) = (done.unwrap(), store.view());
-        assert_eq!((runs, done.value.count), expected);
+        assert_eq!((runs.get(), done.value.count), expected);
         assert_eq!([done.version, done.value.meta.version], [view.version(); 2]);
         assert!(Arc::ptr_eq(&done.value, view.get::<Counter>(&0).unwrap()));
     }
@@ -78,7 +78,7 @@ fn a_contended_key_loses_no_update() {
 fn the_size_of_the_state_is_exact_at_each_version() {
     let store = store();
     for _ in 0..150 {
-        let mut other = Some(1);
+        let other = Cell::new(Some(1));
         let change = |_: &mut Counter| other.take().into_iter().for_each(|id| count(&store, id));
         store.modify(&0, change).unwrap();
         let (mut saved, fresh) = (Vec::new(), Arc::new(proposer::Follower::new()));
@@ -109,13 +109,52 @@ fn each_refusal_is_that_of_a_transaction() {
         rename(0, &"x".repeat(20_000)),
         TransactionError::Aborted(AbortReason::OverQuota { .. })
     );
-    let failed = store.try_modify::<Counter, Option<UpdateError>>(&0, |_| Err(None));
+    let failed = store.try_modify::<Counter, (), Option<UpdateError>>(&0, |_| Err(None));
     assert_matches!(failed, Err(TransactionError::Rejected(None)));
     assert_eq!(store.view().version(), before);
 }
 
 #[test]
-#[should_panic(expected = "key")]
-fn a_changed_key_panics() {
-    let _ = store().modify::<Counter>(&0, |counter| counter.id = 1);
+fn a_changed_key_is_an_error() {
+    let store = store();
+    let renamed = store.modify::<Counter>(&0, |counter| counter.id = 7);
+    assert_matches!(
+        renamed,
+        Err(TransactionError::Rejected(UpdateError::KeyChanged { .. }))
+    );
+    assert!(store.view().get::<Counter>(&7).is_none());
+}
+
+#[test]
+fn the_value_is_that_of_the_run_that_is_committed() {
+    for (changed, is_claimed) in [(0, false), (1, true)] {
+        let store = store();
+        let rival = Cell::new(Some(changed));
+        let done = store.try_modify(&0, |counter: &mut Counter| {
+            rival.take().into_iter().for_each(|id| count(&store, id));
+            let is_free = counter.count == 0;
+            counter.count += u64::from(is_free);
+            Ok::<_, UpdateError>(is_free)
+        });
+        let (counter, value) = done.unwrap().value;
+        assert_eq!((counter.count, value), (1, is_claimed));
+    }
+}
+
+/// Each copy of an object within one transaction, after each number of later writes.
+#[test]
+fn a_stale_copy_undoes_no_write_of_its_own_transaction() {
+    for (earlier, later) in (0..3).flat_map(|it| [(it, 0), (it, 1), (it, 2)]) {
+        let store = store();
+        let done = store.update(|tx| {
+            let add = |tx: &mut store_core::WriteTx<'_, Tables>| {
+                tx.modify::<Counter>(&0, |it| it.count += 1).map(drop)
+            };
+            (0..earlier).try_for_each(|_| add(tx))?;
+            let copy = Counter::clone(tx.get::<Counter>(&0).unwrap());
+            (0..later).try_for_each(|_| add(tx))?;
+            tx.update(copy)
+        });
+        assert_eq!(done.is_ok(), later == 0, "{earlier} and {later}: {done:?}");
+    }
 }

@@ -167,7 +167,7 @@ fn update_retries_if_an_earlier_transaction_is_aborted() {
     thread::scope(|scope| {
         let second = scope.spawn(move || {
             let mut runs = 0;
-            let done = shared.update(|tx| {
+            let done = shared.update_mut(|tx| {
                 runs += 1;
                 if runs == 1 {
                     entered.send(()).unwrap();
@@ -432,7 +432,7 @@ fn a_transaction_is_proposed_only_in_the_term_in_which_it_has_begun() {
     let log = Arc::new(Faulty::new(Loopback::new(), Plan::none()));
     let store = Store::<Runner>::with_options(Arc::clone(&log), options()).unwrap();
     let mut terms = Vec::new();
-    let created = store.update(|tx| {
+    let created = store.update_mut(|tx| {
         terms.push(store.leading_term().unwrap());
         if terms.len() == 1 {
             thread::scope(|scope| {

@@ -1,7 +1,6 @@
 //! Regression tests. Each comment describes the defect that was fixed.
 
 use std::assert_matches;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
@@ -354,21 +353,18 @@ fn a_nested_transaction_is_rejected_even_through_another_store() {
     let (reported, hears) = mpsc::channel();
     std::thread::spawn(move || {
         let (a, b) = (store(), store());
-        let outcome = catch_unwind(AssertUnwindSafe(|| {
-            let _pending = a.submit(|_| {
-                let _pending = b.submit(|_| {
-                    let _pending = a.submit(|_| Ok::<_, !>(()));
-                    Ok::<_, !>(())
-                });
-                Ok::<_, !>(())
+        let _pending = a.submit(|_| {
+            let _pending = b.submit(|_| {
+                let nested = a.submit(|_| Ok::<_, !>(())).wait();
+                reported.send(nested.is_err())
             });
-        }));
-        reported.send(outcome.is_err()).unwrap();
+            Ok::<_, !>(())
+        });
     });
     assert_eq!(
         hears.recv_timeout(PATIENCE),
         Ok(true),
-        "it must panic, not deadlock"
+        "it must fail, not deadlock"
     );
 }
 

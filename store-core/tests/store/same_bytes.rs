@@ -1,4 +1,5 @@
-//! A seeded history has the bytes that release 0.2.14 wrote for it, in the log and in a saved state. Only the list of builds is new.
+//! A seeded history has the bytes that release 0.2.14 wrote for it, in the log and in a saved state. Only the list of builds is new, and
+//! the nanoseconds that count the writes of one object within a transaction.
 //!
 //! `fixtures/release-0.2.14/history.bin` is what [`history`] returned in that release. Each part has its length in four bytes before it.
 
@@ -116,6 +117,15 @@ fn a_seeded_history_has_the_bytes_of_the_previous_release() {
         file = rest;
     }
     let mut written = history();
+    for part in &mut written {
+        let times = part
+            .array_windows()
+            .enumerate()
+            .filter(|(_, it)| *it == b"updated\x92\xcd");
+        for nanoseconds in Vec::from_iter(times.map(|(at, name)| at + name.len() + 2)) {
+            part[nanoseconds] = 0;
+        }
+    }
     for parts in [&mut recorded, &mut written] {
         // The header names the release. The only frame is between its length and checksum, and the number of records.
         let saved = parts.last_mut().unwrap();

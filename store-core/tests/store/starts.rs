@@ -89,7 +89,7 @@ fn a_start_has_the_state_and_the_history_of_the_writer() {
         let ((writer, log), mut positions) = (open(), Vec::new());
         let restore_at = random.below(2 * transactions);
         for number in 0..transactions {
-            let committed = writer.update(|tx| change(tx, random, bytes)).unwrap();
+            let committed = writer.update_mut(|tx| change(tx, random, bytes)).unwrap();
             if random.one_in(transactions / 4) || number + 3 == transactions {
                 positions.push(committed.position());
             }

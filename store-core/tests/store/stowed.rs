@@ -457,3 +457,66 @@ fn the_stored_form_keeps_its_format() {
     let readable = Stowed::new(&Internal::Address { address }).unwrap();
     check(&(spec("saw"), readable));
 }
+
+/// `Pod { image }` was stored as `Vm { cpus: None }`.
+#[test]
+fn a_stowed_variant_that_would_be_read_as_another_is_refused_and_the_advice_reads_the_stored_ones()
+{
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Vm {
+        cpus: u8,
+    }
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Workload<V, P> {
+        Vm(V),
+        Pod(P),
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+    #[object(table = "row")]
+    struct Each {
+        #[key]
+        id: u64,
+        meta: Meta,
+        work: Workload<Stowed<Vm>, Stowed<Spec>>,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+    #[object(table = "row")]
+    struct Whole {
+        #[key]
+        id: u64,
+        meta: Meta,
+        work: Stowed<Workload<Vm, Spec>>,
+    }
+    schema! { struct Before { Each } }
+    schema! { struct After { Whole } }
+
+    let (before, meta) = (Store::<Before>::in_memory().unwrap(), Meta::default());
+    let create = |id, work: Workload<_, _>| {
+        before.update(|tx| {
+            tx.create(Each {
+                id,
+                meta,
+                work: work.clone(),
+            })
+        })
+    };
+    create(1, Workload::Vm(Stowed::new(&Vm { cpus: 2 }).unwrap())).unwrap();
+    let pod = Workload::<Stowed<Vm>, _>::Pod(spec("nginx"));
+    let refusals = [
+        Stowed::new(&pod).unwrap_err().to_string(),
+        create(2, pod).unwrap_err().to_string(),
+    ];
+    assert!(
+        refusals.iter().all(|it| it.contains("stow the whole enum")),
+        "{refusals:?}"
+    );
+
+    let (after, mut saved) = (Store::<After>::in_memory().unwrap(), Vec::new());
+    before.save(&mut saved).unwrap();
+    after.restore(&*saved).unwrap();
+    assert_eq!(
+        after.view().get::<Whole>(&1).unwrap().work.get().unwrap(),
+        Workload::Vm(Vm { cpus: 2 })
+    );
+}

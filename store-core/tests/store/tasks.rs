@@ -39,7 +39,7 @@ fn an_async_update_retries_if_an_earlier_transaction_is_aborted() {
     let (store, log) = manual();
     let mut first = Some(store.submit(|tx| tx.create(job("a")).map(drop)));
     let mut runs = 0;
-    let mut update = Box::pin(store.update_async(|tx| {
+    let mut update = Box::pin(store.update_mut_async(|tx| {
         runs += 1;
         if first.take().is_some() {
             log.drop_after(0, false);
@@ -88,7 +88,7 @@ fn an_async_update_stops_after_the_maximum_number_of_attempts() {
         }
     };
     let end = {
-        let update = pin!(store.update_async(|tx| {
+        let update = pin!(store.update_mut_async(|tx| {
             runs += 1;
             // Another leader commits while the closure runs, so the closure has read an old state.
             assert_eq!(log.replica().apply(foreign(runs)), Applied::Accepted);

@@ -71,7 +71,10 @@ fn a_conditional_modification_writes_only_a_change() {
         modify("b", |_| {}),
         Err(TransactionError::Rejected(UpdateError::NotFound { .. }))
     );
-    catch_unwind(AssertUnwindSafe(|| modify("a", |job| job.id = "b".into()))).unwrap_err();
+    assert_matches!(
+        modify("a", |job| job.id = "b".into()),
+        Err(TransactionError::Rejected(UpdateError::KeyChanged { .. }))
+    );
     assert_eq!(store.view().version(), Version::new(2));
 }
 
@@ -241,13 +244,32 @@ fn a_panicking_transaction_has_no_effect_and_releases_the_writer_lock() {
 }
 
 #[test]
-#[should_panic(expected = "inside a transaction of the same store")]
-fn a_nested_transaction_is_rejected() {
+fn a_nested_transaction_is_an_error_and_the_outer_one_goes_on() {
     let store = store();
-    let _ = store.update(|_| {
-        create(&store, [job("a")]);
-        Ok::<_, CreateError>(())
+    let outer = store.update(|tx| {
+        let inner = |tx: &mut store_core::WriteTx<'_, _>| tx.create(job("a")).map(drop);
+        let errors = [
+            store.update(inner).unwrap_err().to_string(),
+            store.submit(inner).wait().unwrap_err().to_string(),
+            store
+                .batch(|batch| batch.step(inner))
+                .unwrap_err()
+                .to_string(),
+            store
+                .modify::<Job>(&"a".into(), |_| ())
+                .unwrap_err()
+                .to_string(),
+            store
+                .delete_cascade::<Job>(&"a".into())
+                .unwrap_err()
+                .to_string(),
+        ];
+        tx.create(job("b")).map(|_| errors)
     });
+    for error in outer.unwrap().value {
+        assert!(error.contains("inside a transaction"), "{error}");
+    }
+    assert_eq!(store.view().len::<Job>(), 1);
 }
 
 #[test]

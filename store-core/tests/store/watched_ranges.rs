@@ -179,7 +179,7 @@ fn watch(random: &mut Random) -> (Watch<Tables>, Test<Event>) {
 
 /// Commits a few random changes, and returns them.
 fn change(store: &Store<Tables>, random: &mut Random) -> Vec<Event> {
-    let done = store.update(|tx| {
+    let done = store.update_mut(|tx| {
         for _ in 0..=random.below(4) {
             let id = word(random);
             let mut task = tx

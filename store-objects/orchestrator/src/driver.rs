@@ -13,7 +13,8 @@ use std::time::{Duration, Instant};
 use futures_core::Stream as _;
 use proposer::{AbortReason, Epoch};
 use store_core::{
-    BaseOf, Followed, Kind, Read as _, Schema, Store, TransactionError, Watch, WriteTx,
+    BaseOf, FailedItem, Followed, ItemError, Kind, Read as _, Schema, Store, TransactionError,
+    Watch, WriteTx,
 };
 use store_objects::wire::{Cluster, Network, Node, Service, Task};
 use store_objects::{Id, IdSource, Orchestration};
@@ -22,7 +23,7 @@ use crate::control_loop::{ControlLoop, View};
 use crate::kept::{KeptTasks, Refusals};
 use crate::last_failure::LastFailure;
 use crate::manager::Manager;
-use crate::plan::Dropped::{Kept, Superseded};
+use crate::plan::Dropped::{Kept, Superseded, TooLarge};
 use crate::plan::{Change, Grant, Plan, Reports, ServiceChange, Step, TOO_LARGE};
 use crate::rewind::rewind_in;
 use crate::size::{Content, fits};
@@ -206,21 +207,25 @@ where
             fits.then_some(()).ok_or(Superseded)
         })?;
     }
-    let (mut too_large, mut kept) = (Vec::new(), Refusals::new());
-    let refused = write_what_applies(store, plan.steps(), |tx, step| {
+    let skipped = write_what_applies(store, plan.steps(), |tx, step| {
         check(tx)?;
         let apply = |tx: &mut WriteTx<'_, Orchestration>| plan.apply(step, tx);
-        match Orchestration::write(tx, |tx| fits(tx, Content::of(step), apply)) {
-            Ok(true) => return Ok(()),
-            Ok(false) => too_large.push(step.clone()),
-            Err(Kept { task, reason }) => drop(kept.insert(task, reason)),
-            Err(Superseded) => {}
-        }
-        Err(Superseded)
+        let fits = Orchestration::write(tx, |tx| fits(tx, Content::of(step), apply));
+        fits?.then_some(()).ok_or(TooLarge)
     })?;
+    let (mut too_large, mut kept) = (Vec::new(), Refusals::new());
+    for FailedItem { index, error } in skipped {
+        match error {
+            ItemError::TooLarge | ItemError::Rejected(TooLarge) => {
+                too_large.push(&plan.steps()[index]);
+            }
+            ItemError::Rejected(Kept { task, reason }) => drop(kept.insert(task, reason)),
+            ItemError::Rejected(Superseded) => {}
+        }
+    }
     let mut smaller = Plan::new(plan.now());
     let mut explained = BTreeSet::new();
-    for step in too_large.iter().chain(refused) {
+    for step in too_large {
         if let [_, .., created @ Change::Create(_)] = &step[..] {
             smaller.push(vec![created.clone()]);
         } else if let [Change::Delete { task }] = &step[..] {

@@ -303,6 +303,8 @@ pub(crate) enum Dropped {
     Superseded,
     /// The deletion of a task is still valid, but a reference or a rule of another table prevents it.
     Kept { task: String, reason: String },
+    /// It leaves an object too little room for its later changes.
+    TooLarge,
 }
 
 #[cfg(test)]

@@ -385,8 +385,7 @@ proptest! {
     #[test]
     fn changes_survive_the_log(steps in prop::collection::vec((0..3_u8, 0..4_u8, "[a-z]{0,200}"), 0..20)) {
         let store = populated();
-        let mut changes = Vec::new();
-        store
+        let changes = store
             .update(|tx| {
                 for (what, id, label) in &steps {
                     let id = format!("id{id}");
@@ -401,10 +400,10 @@ proptest! {
                         _ => tx.delete::<Node>(Id::new(&id)).is_ok(),
                     };
                 }
-                changes = tx.changes().to_vec();
-                Ok::<_, !>(())
+                Ok::<_, !>(tx.changes().to_vec())
             })
-            .unwrap();
+            .unwrap()
+            .value;
         let decoded = Orchestration::def().decode_changes(&encoded(&changes)).unwrap();
         prop_assert_eq!(decoded.len(), changes.len());
         for (decoded, change) in decoded.iter().zip(&changes) {

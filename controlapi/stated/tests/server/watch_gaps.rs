@@ -109,7 +109,7 @@ impl Pair {
     /// Commits a transaction on both members.
     fn replicate(
         &self,
-        transaction: impl FnMut(&mut WriteTx<'_, Orchestration>) -> Result<(), WriteError>,
+        transaction: impl Fn(&mut WriteTx<'_, Orchestration>) -> Result<(), WriteError>,
     ) {
         let mut changes = self.leader.watch(store_core::Watch::everything());
         let done = self.leader.update(transaction).unwrap();

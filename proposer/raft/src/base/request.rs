@@ -15,16 +15,13 @@ use tokio::sync::oneshot;
 pub struct Request<T>(pub(crate) oneshot::Receiver<Result<T, RequestError>>);
 
 impl<T> Request<T> {
-    /// Waits for the result.
+    /// Blocks this thread until the result is there. In async code, await the request instead.
     ///
     /// # Errors
     /// If the request failed.
-    ///
-    /// # Panics
-    /// In an asynchronous task of tokio. Await the request there.
     pub fn wait(self) -> Result<T, RequestError> {
-        let result = self.0.blocking_recv();
-        result.unwrap_or(Err(RequestError::Stopped))
+        // A task of tokio that has used up its budget would otherwise never see the result.
+        pollster::block_on(tokio::task::coop::unconstrained(self))
     }
 }
 

@@ -127,6 +127,10 @@ mod tests {
             include_str!("../../tests/fixtures/admin-1-objects.jsonl"),
             5,
         );
+        assert_kept(
+            include_str!("../../tests/fixtures/admin-1-cascade.jsonl"),
+            1,
+        );
         assert_kept(include_str!("../../tests/fixtures/admin-1-place.jsonl"), 1);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
         assert_kept(

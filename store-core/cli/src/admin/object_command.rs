@@ -39,7 +39,7 @@ pub enum ObjectCommand {
         #[arg(long)]
         allow_stale: bool,
     },
-    /// Show each version of an object that the log still has, with its time and its changed fields
+    /// Show each version of an object that the log still has, with its time, its caller and its changed fields
     #[non_exhaustive]
     History {
         /// The name of the table
@@ -59,7 +59,7 @@ pub enum ObjectCommand {
     Put {
         /// The name of the table
         table: String,
-        /// The file with the object, or `-` for standard input
+        /// The file with the object or its line of an export, or `-` for standard input
         file: PathBuf,
         /// Make the change
         #[arg(long)]
@@ -78,6 +78,9 @@ pub enum ObjectCommand {
         /// Fail unless the object has this version
         #[arg(long, value_name = "VERSION")]
         if_version: Option<u64>,
+        /// Fail unless the cascade has this many further objects. The default is 0
+        #[arg(long, value_name = "OBJECTS", requires = "yes")]
+        if_cascade: Option<usize>,
         /// Make the change
         #[arg(long, requires = "if_version")]
         yes: bool,
@@ -132,12 +135,14 @@ impl ObjectCommand {
                 table,
                 key,
                 if_version,
+                if_cascade,
                 yes,
             } => (
                 table,
                 Action::Delete {
                     key,
                     if_version,
+                    if_cascade,
                     is_confirmed: yes,
                 },
             ),

@@ -14,7 +14,7 @@ const UNKNOWN: &str = "the service has ended, and may have restored the backup; 
 
 /// Replace the state of the running service with a backup
 ///
-/// Shows the backup's epoch, version and counts beside the current ones, and the fields that this program does not read. With `--yes`, it
+/// Shows the backup's epoch, version and counts beside the current ones, the objects that would change, and the fields that this program does not read. With `--yes`, it
 /// then restores the backup, which loses all later writes, so save a backup of the current state first. A damaged or incomplete backup
 /// changes nothing. In a cluster, run it on the leader.
 #[derive(Clone, Debug, Parser)]

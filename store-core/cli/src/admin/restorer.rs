@@ -1,19 +1,23 @@
 //! The service's half of a restore. It reads the whole backup before it changes anything.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::{self, BufReader};
 use std::os::unix::net::UnixStream;
 use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 
 use proposer::{AbortReason, Key, RestoreError};
-use store_core::internal::offline::unknown_fields;
-use store_core::{RestoreStateError, Schema, Snapshot, Store, TransactionError};
+use store_core::internal::offline::{self, unknown_fields};
+use store_core::{Event, RestoreStateError, Schema, Snapshot, Store, TransactionError};
 
 use crate::Result;
 use crate::admin::message::{self, Answer};
 use crate::admin::status::check_leader;
 use crate::format::describe_unknown;
 use crate::place::Place;
+
+/// The preview names this many keys for each table and kind of change.
+const KEYS_SHOWN_MAX: usize = 5;
 
 /// Runs one restore at a time, because each holds a further state in memory.
 #[derive(Default)]
@@ -45,8 +49,11 @@ impl Restorer {
         let from = &mut BufReader::new(stream);
         let restored = store.restore_if(from, key, &mut |saved| {
             let place = place.map_or(String::new(), |it| it.line() + "\n");
-            let comparison =
-                compare(&store.view(), saved) + &place + &describe_unknown(&unknown_fields(saved));
+            let current = store.view();
+            let comparison = compare(&current, saved)
+                + &describe_changes(&current, saved)
+                + &place
+                + &describe_unknown(&unknown_fields(saved));
             message::send(stream, &Answer::Comparison(comparison)).is_ok() && is_confirmed
         });
         let why = match restored {
@@ -100,6 +107,36 @@ fn compare<S: Schema>(current: &Snapshot<S>, backup: &Snapshot<S>) -> String {
     let mut text = String::new();
     for ((name, current), backup) in names.iter().zip(current).zip(backup) {
         _ = writeln!(text, "{name:first$}  {current:second$}  {backup}");
+    }
+    text
+}
+
+/// Returns a line for each table and kind of change that a restore would make, with the number of objects and the first keys.
+fn describe_changes<S: Schema>(current: &Snapshot<S>, backup: &Snapshot<S>) -> String {
+    let mut groups: BTreeMap<_, (usize, Vec<String>)> = BTreeMap::new();
+    for event in offline::difference(current, backup) {
+        let verb = match event {
+            Event::Created(_) => "creates",
+            Event::Updated { .. } => "changes",
+            Event::Deleted(_) => "deletes",
+        };
+        let (count, keys) = groups.entry((event.object().table(), verb)).or_default();
+        *count += 1;
+        if keys.len() < KEYS_SHOWN_MAX {
+            keys.push(offline::excerpt(&offline::key_text(event.object())));
+        }
+    }
+    if groups.is_empty() {
+        return "\nThe restore changes no object.\n".to_owned();
+    }
+    let mut text = "\nThe restore:\n".to_owned();
+    for ((table, verb), (count, keys)) in groups {
+        let more = if count > keys.len() { ", …" } else { "" };
+        _ = writeln!(
+            text,
+            "  {verb} {count} of table {table}: {}{more}",
+            keys.join(", ")
+        );
     }
     text
 }

@@ -7,15 +7,14 @@ use std::{iter, thread};
 use proposer::LogPosition;
 use proposer::internal::ahead::Ahead;
 use serde::Deserialize;
-use serde_json::value::RawValue;
 use store_core::Schema;
 use store_core::internal::offline::{self, Decoded};
 
 use super::edits::Edit;
-use super::mistake::located;
 use crate::Result;
 use crate::format::{End, FORMAT, Header, Line};
 use crate::lines::{Imported, Stamp};
+use crate::mistake::{located, located_in};
 use crate::progress::Progress;
 use crate::tables::{JOB_BYTES, Table};
 use crate::values::{Value, Values};
@@ -185,13 +184,7 @@ fn parse<S: Schema>(value: &Value, tables: &[Table<S>], stamp: &Stamp) -> Result
         }
     };
     let table = Table::find(tables, &line.table).map_err(|error| located(value, 0, &*error))?;
-    let imported = (table.import)(&line, stamp).map_err(|error| {
-        let offset = |json: &RawValue| json.get().as_ptr().addr() - value.text.as_ptr().addr();
-        located(
-            value,
-            line.object.or(line.base64).map_or(0, offset),
-            &*error,
-        )
-    })?;
+    let imported =
+        (table.import)(&line, stamp).map_err(|error| located_in(value, &line, &*error))?;
     Ok(Parsed::Object(imported))
 }

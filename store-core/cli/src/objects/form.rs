@@ -1,33 +1,65 @@
-//! The objects and the keys of one table in JSON.
+//! The objects and the keys of one table in JSON, without its type.
 
 use std::borrow::Borrow;
 use std::io::Write;
+use std::sync::Arc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use store_core::__private::TypeVisitor;
-use store_core::internal::offline;
+use store_core::internal::{correction, offline};
 use store_core::plumbing::AnyObject as _;
 use store_core::{DynObject, KeyBuf, Object, Query, Schema, Snapshot};
 
+use super::bare;
+use super::difference::Shown;
 use crate::Result;
-use crate::json::Derived;
-use crate::lines::read_json;
+use crate::lines::check_size;
 
 type EncodeKey = fn(&str) -> serde_json::Result<Vec<u8>>;
+type Read = fn(&str, usize) -> Result<(DynObject, Option<String>)>;
+type Find<S> = fn(&Snapshot<S>, &dyn Fn(&DynObject) -> bool) -> Option<DynObject>;
 
 pub(super) struct Form<S: Schema> {
     pub(super) table: &'static str,
     pub(super) ordinal: usize,
-    /// Refuses an unknown field.
-    pub(super) read: fn(&str) -> Result<DynObject>,
+    /// Reads a file within the size limit of a transaction. Also returns the fields as the file has them.
+    pub(super) read: Read,
     /// Writes a line for each object, in key order.
     pub(super) list: fn(&Snapshot<S>, &mut dyn Write) -> Result,
-    /// Whether an object is the same after it was written as JSON and read again.
-    pub(super) survives: fn(&DynObject) -> bool,
-    write: fn(&DynObject) -> serde_json::Result<String>,
+    pub(super) pretty: fn(&DynObject) -> Result<String>,
+    /// Whether JSON represents an object.
+    pub(super) is_exact: fn(&DynObject) -> bool,
+    /// Returns the fields of an object, as far as JSON shows them.
+    pub(super) shown: fn(&DynObject) -> Shown,
+    /// Returns the first object of the table that meets a condition.
+    pub(super) find: Find<S>,
     encode_key: Option<EncodeKey>,
+}
+
+/// A key as an operator has written it: a string as it is, any other key as JSON, or any key as errors and the log show it.
+pub(super) struct Key<'a> {
+    pub(super) text: &'a str,
+    encoded: std::result::Result<Vec<u8>, String>,
+}
+
+impl Key<'_> {
+    pub(super) fn is_of(&self, object: &DynObject) -> bool {
+        self.encoded
+            .as_ref()
+            .is_ok_and(|it| *it == offline::key(object))
+            || self.may_be_shown() && offline::key_text(object) == self.text
+    }
+
+    /// Fails if the text was no key after all. Call it if no object has that text.
+    pub(super) fn check(&self) -> Result {
+        Ok(self.encoded.clone().map(drop)?)
+    }
+
+    /// Whether the log may show another key in this way.
+    fn may_be_shown(&self) -> bool {
+        self.encoded.is_err() || self.text.contains('\\')
+    }
 }
 
 impl<S: Schema> Form<S> {
@@ -47,34 +79,28 @@ impl<S: Schema> Form<S> {
         Ok(finder.found.ok_or_else(lacks)?)
     }
 
-    /// Returns an encoded key. A string needs no quotes, and any other key is JSON.
-    pub(super) fn key(&self, text: &str) -> Result<Vec<u8>> {
+    pub(super) fn key<'a>(&self, text: &'a str) -> Key<'a> {
         let table = self.table;
-        let encode = self.encode_key.ok_or_else(|| {
-            format!("the key of table `{table}` has no JSON form of its own; use `list` and `put`")
-        })?;
         let advice =
             "write a string as it is, and any other key as JSON, such as 7 or [\"web\",80]";
-        Ok(encode(text)
-            .map_err(|error| format!("`{text}` is no key of table `{table}`: {error}; {advice}"))?)
+        let encoded = match self.encode_key {
+            Some(encode) => encode(text).map_err(|error| {
+                format!("`{text}` is no key of table `{table}`: {error}; {advice}")
+            }),
+            None => Err(format!(
+                "the key of table `{table}` has no JSON form of its own; write it as the log shows it"
+            )),
+        };
+        Key { text, encoded }
     }
 
-    pub(super) fn pretty(&self, object: &DynObject) -> Result<String> {
-        Ok((self.write)(object).map_err(|error| {
-            format!("the object has no JSON form: {error}; use `export` instead")
-        })?)
-    }
-
-    /// Returns the fields of an object without its `Meta`, whatever the name of that field is.
-    pub(super) fn fields(&self, object: &DynObject) -> Result<Value> {
-        let (mut fields, meta) = (
-            serde_json::from_str::<Value>(&self.pretty(object)?)?,
-            serde_json::to_value(object.meta())?,
-        );
-        if let Some(fields) = fields.as_object_mut() {
-            fields.retain(|_, value| *value != meta);
-        }
-        Ok(fields)
+    pub(super) fn get(&self, state: &Snapshot<S>, key: &Key<'_>) -> Option<DynObject> {
+        let encoded = key.encoded.as_ref().ok();
+        let found = encoded.and_then(|it| correction::get(state, self.ordinal, it));
+        found.or_else(|| {
+            key.may_be_shown()
+                .then(|| (self.find)(state, &|it| key.is_of(it)))?
+        })
     }
 }
 
@@ -92,10 +118,35 @@ impl<S: Schema> TypeVisitor for Finder<'_, S> {
             self.found = Some(Form {
                 table: O::TABLE,
                 ordinal: self.ordinal,
-                read: |text| offline::stored::<S, O>(&read_json::<O, Derived>(text.as_bytes())?),
-                list: list::<S, O>,
-                survives: |object| object.of::<O>().is_some_and(|it| survives::<O>(it)),
-                write: |object| serde_json::to_string_pretty(&object.of::<O>().map(|it| &**it)),
+                read: |text, max| {
+                    let (object, fields) = bare::read::<O>(text, max)?;
+                    check_size(object.encoded_len(), max)?;
+                    Ok((offline::stored::<S, O>(&object)?, fields))
+                },
+                list: |state, out| {
+                    let mut objects = offline::table::<S, O>(state).find(Query::all());
+                    objects
+                        .try_for_each(|it| Ok(writeln!(out, "{}", bare::write::<O>(it, false)?)?))
+                },
+                pretty: |object| bare::write(typed::<O>(object), true),
+                is_exact: |object| bare::exact(typed::<O>(object)).is_some(),
+                shown: |object| {
+                    let debug = |_| {
+                        serde_json::json!({ "$debug": format!("{:?}", typed::<O>(object)) })
+                            .to_string()
+                    };
+                    let json = serde_json::to_string(typed::<O>(object)).unwrap_or_else(debug);
+                    Shown {
+                        json,
+                        meta: object.meta(),
+                    }
+                },
+                find: |state, is_wanted| {
+                    let objects = offline::table::<S, O>(state).find(Query::all());
+                    objects
+                        .map(|it| offline::unchanged::<S, O>(Arc::clone(it)))
+                        .find(is_wanted)
+                },
                 encode_key: None,
             });
         }
@@ -112,23 +163,8 @@ impl<S: Schema> TypeVisitor for Finder<'_, S> {
     }
 }
 
-fn list<S: Schema, O: Object + Serialize>(state: &Snapshot<S>, out: &mut dyn Write) -> Result {
-    for object in offline::table::<S, O>(state).find(Query::all()) {
-        let line = serde_json::to_string(&**object);
-        let line = line.map_err(|error| {
-            format!(
-                "{} has no JSON form: {error}; use `export` instead",
-                offline::name(&**object)
-            )
-        })?;
-        writeln!(out, "{line}")?;
-    }
-    Ok(())
-}
-
-fn survives<O: Object + Serialize + DeserializeOwned>(object: &O) -> bool {
-    let mut bytes = Vec::new();
-    let copy = serde_json::to_string(object).and_then(|json| serde_json::from_str::<O>(&json));
-    offline::renew(object, &mut bytes).is_ok()
-        && copy.is_ok_and(|copy| offline::encodes_like(&copy, &bytes))
+fn typed<O: Object>(object: &DynObject) -> &O {
+    object
+        .of::<O>()
+        .expect("a form gets only the objects of its table")
 }

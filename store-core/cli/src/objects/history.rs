@@ -3,14 +3,14 @@
 use std::io::Write;
 use std::time::{Duration, SystemTime};
 
-use serde_json::Value;
-use store_core::internal::{correction, offline};
+use store_core::internal::offline;
 use store_core::{
-    DynObject, Event, HistoryError, NoBatch, Schema, Snapshot, Store, Subscription, Version, Watch,
+    Event, HistoryError, Meta, NoBatch, Schema, Snapshot, Store, Subscription, Version, Watch,
     WatchEnd,
 };
 
-use super::difference;
+use super::cause::{Cause, Receipts};
+use super::difference::{Difference, Shown};
 use super::form::Form;
 use crate::Result;
 
@@ -25,9 +25,15 @@ pub(super) fn write<S: Schema>(
     key: &str,
     out: &mut dyn Write,
 ) -> Result {
-    let key = form.key(key)?;
+    let (key, receipts) = (form.key(key), Receipts::new());
+    let stored = form.get(state, &key);
+    let stored_key = stored.as_ref().map(offline::key);
     let is_wanted = |event: &&Event| {
-        event.object().ordinal() == form.ordinal && offline::key(event.object()) == key
+        let object = event.object();
+        object.ordinal() == form.ordinal
+            && stored_key
+                .as_ref()
+                .map_or_else(|| key.is_of(object), |it| *it == offline::key(object))
     };
     let (mut reached, mut changes) = watch_from(store, Version::ZERO)?;
     writeln!(out, "the history begins after version {reached}")?;
@@ -37,7 +43,9 @@ pub(super) fn write<S: Schema>(
             Ok(batch) => {
                 reached = batch.version();
                 for event in batch.iter().filter(is_wanted) {
-                    (last, has_changes) = (write_change(form, reached, event, last, out)?, true);
+                    let cause = receipts.among(batch.iter(), reached);
+                    (last, has_changes) =
+                        (write_change(form, reached, event, cause, last, out)?, true);
                 }
             }
             Err(NoBatch::Empty) => break,
@@ -54,15 +62,25 @@ pub(super) fn write<S: Schema>(
             Err(NoBatch::Ended(end)) => return Err(end.into()),
         }
     }
-    match correction::get(state, form.ordinal, &key) {
+    match stored {
         _ if has_changes => {}
-        Some(object) => writeln!(
-            out,
-            "the object is unchanged since version {}, of {}",
-            object.meta().version,
-            time(&object)
-        )?,
-        None => writeln!(out, "no object has had this key since then")?,
+        Some(object) => {
+            let Meta {
+                version, updated, ..
+            } = object.meta();
+            let cause = receipts
+                .within(state, version)
+                .map_or_default(|it| it.to_string());
+            writeln!(
+                out,
+                "the object is unchanged since version {version}{cause}; its last update was at {}",
+                text_of(updated)
+            )?;
+        }
+        None => {
+            key.check()?;
+            writeln!(out, "no object has had this key since then")?;
+        }
     }
     Ok(())
 }
@@ -85,45 +103,48 @@ fn write_change<S: Schema>(
     form: &Form<S>,
     version: Version,
     event: &Event,
-    last: Option<Value>,
+    cause: Option<Cause>,
+    last: Option<Shown>,
     out: &mut dyn Write,
-) -> Result<Option<Value>> {
-    let (object, known) = (
-        event.object(),
-        event
-            .old()
-            .map(|old| form.fields(old))
-            .transpose()?
-            .or(last),
-    );
-    let (fields, time) = (Some(form.fields(object)?), time(object));
-    let (what, old, new) = match event {
-        // The log has no time for a deletion.
-        Event::Deleted(_) => ("deleted".to_owned(), fields, None),
-        _ if object.meta().version != version => {
+) -> Result<Option<Shown>> {
+    let known = event.old().map(form.shown).or(last);
+    let (meta, fields) = (event.object().meta(), Some((form.shown)(event.object())));
+    let time = text_of(meta.updated);
+    let (what, old, new) = match (event, &known) {
+        // Only a receipt has the time of a deletion.
+        (Event::Deleted(_), _) => match &cause {
+            Some(cause) => (format!("deleted at {}", text_of(cause.time)), fields, None),
+            None => ("deleted".to_owned(), fields, None),
+        },
+        _ if meta.version != version => {
             (format!("restored to its version of {time}"), known, fields)
         }
-        Event::Created(_) => (format!("created at {time}"), None, fields),
-        Event::Updated { .. } if known.is_none() => (
-            format!("updated at {time}, from a state before the history"),
+        (Event::Created(_), _) => (format!("created at {time}"), None, fields),
+        // A rewrite keeps the time of the previous update, and this may be one.
+        (Event::Updated { .. }, None) => (
+            format!("written from a state before the history, with its last update at {time}"),
             None,
             fields,
         ),
-        Event::Updated { .. } => (format!("updated at {time}"), known, fields),
+        (Event::Updated { .. }, Some(old)) if old.meta.updated == meta.updated => {
+            ("rewritten".to_owned(), known, fields)
+        }
+        (Event::Updated { .. }, Some(_)) => (format!("updated at {time}"), known, fields),
     };
-    write!(
-        out,
-        "\nversion {version}: {what}\n{}",
-        difference::between(old.as_ref(), new.as_ref())
-    )?;
+    let cause = cause.map_or_default(|it| it.to_string());
+    let mut lines = Difference::between(old.as_ref(), new.as_ref());
+    // Most new orders are those of a `HashMap`.
+    if lines.has_values() {
+        lines.orders.clear();
+    }
+    write!(out, "\nversion {version}: {what}{cause}\n{lines}")?;
     Ok(new)
 }
 
-/// Returns when an object was last written, in UTC.
-fn time(object: &DynObject) -> String {
+/// Returns a time in UTC.
+fn text_of(time: Option<SystemTime>) -> String {
     let shown = SystemTime::UNIX_EPOCH..SystemTime::UNIX_EPOCH + Duration::from_secs(SECONDS_MAX);
-    let time = object.meta().updated.filter(|time| shown.contains(time));
-    time.map_or_else(
+    time.filter(|time| shown.contains(time)).map_or_else(
         || "an unknown time".to_owned(),
         |time| humantime::format_rfc3339_millis(time).to_string(),
     )

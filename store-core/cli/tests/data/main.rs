@@ -3,6 +3,7 @@
 mod admin;
 mod backups;
 mod better_files;
+mod corrections;
 mod damage;
 mod fields;
 mod guide;

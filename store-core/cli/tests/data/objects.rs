@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use store_cli::{AdminSocket, ObjectCommand};
 use store_core::{Meta, Object, Read as _, Schema, Store, StoreOptions, WriteTx, schema};
-use store_service::{Commands, ExecuteError, Receipt, TypedCommand};
+use store_service::{
+    CommandContext, Commands, ContextCommand, ExecuteError, Receipt, TypedCommand,
+};
 
 use crate::admin::assert_fails;
 use crate::support::{Job, Site, Worker, assert_has, wait_until};
@@ -44,7 +46,7 @@ impl TypedCommand for Nothing {
 }
 
 /// Returns the output, with the error after it.
-fn run(socket: &Path, line: &str) -> Result<String, String> {
+pub(crate) fn run(socket: &Path, line: &str) -> Result<String, String> {
     let mut out = Vec::new();
     let ended = ObjectCommand::parse_from(["jobs"].into_iter().chain(line.split(' ')))
         .run(socket, &mut out);
@@ -58,7 +60,7 @@ fn get(socket: &Path, what: &str) -> Value {
     serde_json::from_str(&run(socket, &format!("get {what}")).unwrap()).unwrap()
 }
 
-fn put_text(
+pub(crate) fn put_text(
     socket: &Path,
     table: &str,
     text: impl AsRef<[u8]>,
@@ -125,14 +127,24 @@ fn correct<S: Schema>(store: &Store<S>) {
         &shown,
         "  - name: \"ant\"\n  - and with it, objects of table `job`: 2\n",
     );
-    assert_has(&shown, &format!("add `--yes --if-version {version}`"));
+    assert_has(
+        &shown,
+        &format!("add `--yes --if-version {version} --if-cascade 2`"),
+    );
+    for flag in ["", " --if-cascade 1", " --if-cascade 3"] {
+        let line = format!("delete worker ant --yes --if-version {version}{flag}");
+        assert_fails(
+            run(socket, &line),
+            "objects, but it has 2; to make this change",
+        );
+    }
     assert_fails(
         run(socket, "delete worker ant --yes --if-version 0"),
         "has changed meanwhile",
     );
     run(
         socket,
-        &format!("delete worker ant --yes --if-version {version}"),
+        &format!("delete worker ant --yes --if-version {version} --if-cascade 2"),
     )
     .unwrap();
     assert_fails(put(socket, "job", &job), "was deleted meanwhile");
@@ -258,17 +270,18 @@ fn the_history_says_how_far_back_it_reaches_and_shows_a_restore() {
     }
     journal.compact_now().unwrap();
     assert!(!history().contains("after version 0\n"), "{}", history());
-    assert_has(&history(), "the object is unchanged since version 1, of 20");
+    assert_has(
+        &history(),
+        "unchanged since version 1; its last update was at 20",
+    );
     let mut backup = Vec::new();
     store.save(&mut backup).unwrap();
     // The newest transaction may still be in memory, with its old object.
     for name in ["a", "b"] {
         set(name, 2.0);
     }
-    assert_has(
-        &history(),
-        "from a state before the history\n  + at: [\"a\",-1]\n  + level: 2.0\n",
-    );
+    assert_has(&history(), "Z\n  + at: [\"a\",-1]\n  + level: 2.0\n");
+    assert_has(&history(), "written from a state before the history");
     store.restore(&*backup).unwrap();
     assert_has(&history(), "version 7: restored to its version of 20");
     assert_has(
@@ -342,8 +355,15 @@ fn a_value_that_json_cannot_show_is_replaced_only_with_a_notice() {
             })
         })
         .unwrap();
+    let mut shown = get(socket, r#"gauge ["",0]"#);
+    assert_has(shown["$debug"].as_str().unwrap(), "level: Some(NaN)");
+    shown["level"] = 1.into();
+    assert_fails(put(socket, "gauge", &shown), "remove `base64`");
+    shown = json!({ "$base64": shown["$base64"], "$debug": "Gauge { level: None }" });
+    assert_fails(put(socket, "gauge", &shown), "write all its fields as JSON");
+    let whole = json!({ "at": ["", 0], "about": { "version": 1 }, "level": null });
     assert_has(
-        &put(socket, "gauge", &get(socket, r#"gauge ["",0]"#)).unwrap(),
+        &put(socket, "gauge", &whole).unwrap(),
         "JSON cannot show all values",
     );
     assert_eq!(
@@ -381,11 +401,121 @@ fn a_leader_of_another_build_refuses_what_it_would_lose() {
         }));
         read_answer(&pollster::block_on(answer(
             &leader,
-            &request(&sender, None, Some(&new), true).unwrap(),
+            &request(&sender, None, Some(&new), Some(0)).unwrap(),
         )))
     };
     assert_fails(create(Some("z1")), "the leader runs another build");
     create(None).unwrap();
     assert_fails(create(None), "has changed meanwhile");
     assert_fails(read_answer(b"\x81\xabUnavailable\xa0"), "upgrade it first");
+}
+
+#[tokio::test]
+async fn the_history_names_the_caller_and_shows_only_true_times() {
+    #[derive(Serialize, Deserialize)]
+    struct Set(Option<f64>);
+
+    impl ContextCommand for Set {
+        type Schema = Tables;
+        type State = ();
+        type Reply = ();
+        type Error = store_service::StoreRefusal;
+
+        fn execute_with(
+            &self,
+            tx: &mut WriteTx<'_, Tables>,
+            _: &CommandContext<'_, ()>,
+        ) -> Result<(), ExecuteError<Self::Error>> {
+            let at = ("a".to_owned(), 1);
+            match self.0 {
+                None => drop(tx.delete::<Gauge>(&at)?),
+                level => drop(tx.upsert(Gauge {
+                    at,
+                    level,
+                    ..Gauge::default()
+                })?),
+            }
+            Ok(())
+        }
+    }
+
+    let site = Site::new();
+    let options = JournalOptions {
+        history_entries_kept: 0,
+        memory_entries_max: 1,
+        file_entries_max: 1,
+        ..JournalOptions::default()
+    };
+    let journal = Arc::new(Journal::open_or_create(site.path("data"), options).unwrap());
+    let (store, socket) = (
+        Store::<Tables>::with_options(Arc::clone(&journal), forgetful()).unwrap(),
+        &site.path("admin.sock"),
+    );
+    let (_server, commands) = (
+        AdminSocket::new(&store).listen(socket).unwrap(),
+        Commands::<Set>::with_state(&store, ()),
+    );
+    let send = async |caller: &str, id: &str, level| {
+        commands
+            .for_caller(caller)
+            .send(&id.parse().unwrap(), &Set(level))
+            .await
+            .unwrap();
+    };
+    send("ant", "r1", Some(1.0)).await;
+    for name in ["a", "b", "c"] {
+        put(socket, "worker", &new(json!({ "name": name }))).unwrap();
+    }
+    journal.compact_now().unwrap();
+    // The key as the log shows it.
+    let history = || {
+        let mut out = Vec::new();
+        ObjectCommand::parse_from(["jobs", "history", "gauge", r#"("a", 1)"#])
+            .run(socket, &mut out)
+            .unwrap();
+        String::from_utf8(out).unwrap()
+    };
+    assert_has(
+        &history(),
+        "since version 1, by the request r1 of the caller \"ant\"; ",
+    );
+    send("b\"e\u{9b}", "r\"2", Some(2.0)).await;
+    send("cat", "r3", None).await;
+    for part in [
+        "Z, by the request r\"2 of the caller \"b\\\"e\\u{9b}\"\n",
+        ": deleted at 20",
+        "r3 of the caller \"cat\"",
+    ] {
+        assert_has(&history(), part);
+    }
+}
+
+/// It had the time of the previous update.
+#[test]
+fn a_rewrite_has_no_time() {
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Object)]
+    #[object(table = "gauge")]
+    struct Earlier {
+        #[key]
+        at: (String, i16),
+        #[serde(rename = "about")]
+        meta: Meta,
+    }
+    schema! { struct Before { Earlier } }
+
+    let site = Site::new();
+    let journal = || Journal::open_or_create(site.path("data"), JournalOptions::default()).unwrap();
+    let before = Store::<Before>::new(journal()).unwrap();
+    before.update(|tx| tx.create(Earlier::default())).unwrap();
+    before.close();
+    let (store, socket) = (
+        Store::<Tables>::new(journal()).unwrap(),
+        &site.path("admin.sock"),
+    );
+    let _server = AdminSocket::new(&store).listen(socket).unwrap();
+    store.rewrite::<Gauge>().unwrap();
+    assert_has(
+        &run(socket, r#"history gauge ["",0]"#).unwrap(),
+        ": rewritten\n",
+    );
 }

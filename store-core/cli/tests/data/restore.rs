@@ -48,7 +48,8 @@ fn a_restore_compares_both_states_needs_yes_and_survives_a_restart() {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (current_epoch, saved_epoch) = (before.epoch(), saved.epoch());
     let table = format!(
-        "CURRENT BACKUP epoch {current_epoch} {saved_epoch} version 1 3 table worker 1 3 table job 1 3"
+        "CURRENT BACKUP epoch {current_epoch} {saved_epoch} version 1 3 table worker 1 3 table job 1 3 The restore: \
+         creates 3 of table job: 1, 2, 3 deletes 1 of table job: 9 creates 3 of table worker: ant, bee, cat deletes 1 of table worker: dog"
     );
 
     let refused = words(&restore(&site, &backup, &[]).unwrap_err());

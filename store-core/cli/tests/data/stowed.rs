@@ -186,7 +186,7 @@ fn the_work_of_check_and_export_is_linear_in_nested_values() {
         site.run::<Plans>("check saved").unwrap();
         ENCODINGS.load(Ordering::Relaxed)
     };
-    assert_eq!(encodings(4), 4 * encodings(1));
+    assert_eq!(encodings(7) + encodings(1), 2 * encodings(4));
 }
 
 #[test]

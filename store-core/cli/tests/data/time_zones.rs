@@ -15,13 +15,16 @@ use crate::support::*;
 const WITH_SUMMER_TIME: &str = "CET-1CEST,M3.5.0,M10.5.0/3";
 const WITHOUT: &str = "CET-1";
 
+/// The derive refuses that name, but release 0.3 took it.
+type InItsZone = ZonedDateTime;
+
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 #[object(table = "lease")]
 struct ZonedLease {
     #[key]
     id: u64,
     meta: Meta,
-    until: ZonedDateTime,
+    until: InItsZone,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]

@@ -2,9 +2,16 @@
 
 use std::assert_matches;
 use std::fmt::Write as _;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::time::Duration;
 
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::middleware::{Next, from_fn};
+use axum::response::{Html, IntoResponse as _};
 use proposer_testing::{Flow, PostgresServer, Proxy};
+use statehouse::inspect::command_route;
 use statehouse::postgres::{Database, PostgresOptions};
 use statehouse::prelude::*;
 use store_client::{Client, ClientError, SendError, StoreRefusal};
@@ -282,4 +289,91 @@ async fn a_later_call_never_repeats_a_command() {
     );
     assert_eq!(script().send().await.unwrap().status(), 200);
     assert_eq!(store.view().len::<Run>(), 7);
+}
+
+/// Behind an nginx with an error page, commands that were stored ended as `NotApplied`.
+#[tokio::test]
+async fn the_error_page_of_a_proxy_does_not_prove_that_nothing_ran() {
+    for (status, pages) in [502, 404, 405, 302, 403, 429]
+        .into_iter()
+        .flat_map(|it| [(it, 1), (it, 3)])
+    {
+        let (store, left) = (store(), Arc::new(AtomicU8::new(pages)));
+        let proxy = from_fn(move |request: Request, inner: Next| {
+            let left = Arc::clone(&left);
+            async move {
+                let answer = inner.run(request).await;
+                if answer.status() == 200
+                    && left
+                        .try_update(Relaxed, Relaxed, |it| it.checked_sub(1))
+                        .is_ok()
+                {
+                    return (StatusCode::from_u16(status).unwrap(), Html("<h1>")).into_response();
+                }
+                answer
+            }
+        });
+        let port = listen(command_route(Commands::<Switch>::new(&store)).layer(proxy)).await;
+        let sent = client(port)
+            .send(&RequestId::random(), &switch(1, 2, 0))
+            .await;
+        assert_eq!(store.view().len::<Run>(), 1);
+        assert!(
+            sent.is_ok() || pages > 1 && matches!(sent, Err(SendError::Unknown(_))),
+            "{status}: {sent:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_wrong_url_or_token_fails_without_a_retry() {
+    let (store, requests) = (store(), Arc::new(AtomicU8::new(0)));
+    let counted = Arc::clone(&requests);
+    let guard = from_fn(move |request: Request, inner: Next| {
+        counted.fetch_add(1, Relaxed);
+        let is_private = request.uri().path().starts_with("/private");
+        async move {
+            if is_private {
+                StatusCode::UNAUTHORIZED.into_response()
+            } else {
+                inner.run(request).await
+            }
+        }
+    });
+    let port = listen(command_route(Commands::<Switch>::new(&store)).layer(guard)).await;
+    for (path, expected) in [("/typo", 404), ("/private", 401)] {
+        let sent = Client::new([url(port) + path])
+            .unwrap()
+            .send(&RequestId::random(), &switch(1, 2, 0))
+            .await;
+        assert_matches!(sent, Err(SendError::NotApplied(ClientError::Status { status, .. })) if status == expected);
+        assert_eq!(requests.swap(0, Relaxed), 1);
+    }
+}
+
+/// A client took the number after the `@`, which then vouched for a late retry.
+#[tokio::test]
+async fn a_version_that_the_store_never_had_is_refused() {
+    let store = store();
+    let (port, commands) = serve(&store, keeping(3)).await;
+    let done = commands
+        .send(&RequestId::random(), &switch(1, 2, 0))
+        .await
+        .unwrap();
+    let body = serde_json::to_string(&switch(1, 2, 0)).unwrap();
+    for (since, status, runs) in [(done.epoch.get(), 412, 1), (2, 412, 1), (1, 200, 2)] {
+        let request = reqwest::Client::new()
+            .post(url(port) + "/requests/r1")
+            .header("statehouse-since", since);
+        let answer = request
+            .header("content-type", "application/json")
+            .body(body.clone())
+            .send()
+            .await
+            .unwrap();
+        assert_eq!(
+            (answer.status().as_u16(), store.view().len::<Run>()),
+            (status, runs)
+        );
+    }
 }

@@ -85,7 +85,7 @@ impl Run {
     fn step(&mut self, step: Step, input: &mut Input<'_>) {
         match step {
             Step::Commit(writes) => {
-                let done = self.store.update(|tx| {
+                let done = self.store.update_mut(|tx| {
                     model::perform(tx, &mut self.model, &writes);
                     self.model.compare(tx);
                     Ok::<_, ()>(())
@@ -95,7 +95,7 @@ impl Run {
             Step::Abort(writes) => {
                 let before = self.store.view().version();
                 let mut dropped = self.model.clone();
-                let done = self.store.update(|tx| {
+                let done = self.store.update_mut(|tx| {
                     model::perform(tx, &mut dropped, &writes);
                     dropped.compare(tx);
                     Err::<(), ()>(())

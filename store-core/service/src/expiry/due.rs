@@ -45,7 +45,7 @@ impl Due {
         let mut sweep = store.sweep(O::expired(self.time));
         let (mut next, mut refused_above) = (Some(0), usize::MAX);
         while let Some(start) = next {
-            let portion = store.update_async(|tx| {
+            let portion = store.update_mut_async(|tx| {
                 let time = self.time_in(tx);
                 let is_due = |object: &O| object.expires_at().is_some_and(|at| Some(at) <= time);
                 Ok(sweep.delete_portion(tx, start, is_due))

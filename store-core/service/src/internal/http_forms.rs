@@ -17,6 +17,8 @@ pub const ROLE: &str = "statehouse-role";
 pub const LEADER: &str = "leader";
 /// This server forwards commands.
 pub const FOLLOWER: &str = "follower";
+/// The header with the code of an error. Only an answer with it proves that the service, and no proxy, has turned a request down.
+pub const CODE: &str = "statehouse-code";
 /// The code of a malformed request.
 pub const BAD_REQUEST: &str = "bad-request";
 /// The code of a command's refusal.

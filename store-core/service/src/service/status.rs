@@ -55,12 +55,10 @@ impl ServiceStatus {
             .collect()
     }
 
-    pub(super) fn add(&self, name: &str, entry: Entry) {
-        let is_new = self.entries().insert(name.to_owned(), entry).is_none();
-        assert!(
-            is_new,
-            "the service has two tasks with the name `{name}`; rename one"
-        );
+    /// Returns false, and changes nothing, if the name is taken.
+    pub(super) fn add(&self, name: &str, entry: Entry) -> bool {
+        let mut entries = self.entries();
+        !entries.contains_key(name) && entries.insert(name.to_owned(), entry).is_none()
     }
 
     pub(super) fn activate(&self, name: &str) -> Active {

@@ -1,6 +1,7 @@
 //! Starts and ends the tasks of a service. It knows neither the schema nor what they do.
 
 use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -24,7 +25,10 @@ pub(super) type Work = BoxFuture<'static, Result<(), Failure>>;
 pub(super) struct Tasks {
     pub(super) shutdown: Shutdown,
     pub(super) status: ServiceStatus,
+    /// The name of a task that only other logs have.
+    pub(super) reserved: Option<&'static str>,
     running: JoinSet<Result<(), Failure>>,
+    first_failure: Arc<OnceLock<String>>,
 }
 
 impl Tasks {
@@ -32,21 +36,38 @@ impl Tasks {
         Self {
             shutdown,
             status: ServiceStatus::default(),
+            reserved: None,
             running: JoinSet::new(),
+            first_failure: Arc::default(),
         }
     }
 
-    /// Starts work that ends by itself after the shutdown has begun.
-    pub(super) fn spawn(&mut self, name: &str, entry: Entry, work: Work) {
-        self.status.add(name, entry);
-        let name = name.to_owned();
+    /// Starts work that ends by itself after the shutdown has begun. It fails instead if its name is taken.
+    pub(super) fn spawn(&mut self, name: &str, entry: Entry, mut work: Work) {
+        if self.reserved == Some(name) || !self.status.add(name, entry) {
+            work = Box::pin(async {
+                Err("the service has another task with this name; rename it".into())
+            });
+        }
+        let (name, first_failure) = (name.to_owned(), self.first_failure.clone());
         self.running.spawn(async move {
             let ended = AssertUnwindSafe(work).catch_unwind().await;
             let ended = ended.unwrap_or_else(|panic| {
                 Err(format!("it panicked: {}", panic_text(&*panic)).into())
             });
-            ended.map_err(|error| format!("the task `{name}` has failed: {error}").into())
+            ended.map_err(|error| {
+                let text = format!("the task `{name}` has failed: {error}");
+                _ = first_failure.set(text.clone());
+                text.into()
+            })
         });
+    }
+
+    /// Returns the first failure of a task so far.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        self.first_failure
+            .get()
+            .map_or(Ok(()), |text| Err(text.as_str().into()))
     }
 
     /// Like [`Tasks::spawn`], in a span of the highest level, so that each line in the log has the name.

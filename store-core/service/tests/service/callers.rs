@@ -8,7 +8,8 @@ use proposer::testing::{Random, for_each_seed};
 use serde::{Deserialize, Serialize};
 use store_core::{Store, WriteTx};
 use store_service::{
-    CommandContext, CommandError, Commands, ContextCommand, ExecuteError, RequestId, TypedCommand,
+    CommandContext, CommandError, CommandOptions, Commands, ContextCommand, ExecuteError,
+    RequestId, TypedCommand,
 };
 
 use crate::member::Member;
@@ -53,7 +54,7 @@ async fn send(commands: &Commands<Later>, caller: Option<&str>, id: &str) -> Str
 #[tokio::test]
 async fn a_forwarded_command_gets_its_caller_and_the_state_of_the_leader() {
     let store = open(Arc::new(Member::new(Vec::new())));
-    let [follower, _leader] = ["follower", "leader"].map(|it| Commands::with_state(&store, it));
+    let [_leader, follower] = ["leader", "follower"].map(|it| Commands::with_state(&store, it));
     assert_eq!(send(&follower, Some("ant"), "r1").await, "1 leader ant");
     assert_eq!(send(&follower, None, "r1").await, "2 leader -");
     assert_eq!(send(&follower, Some("ant"), "r1").await, "1 leader ant");
@@ -151,4 +152,25 @@ async fn statistics_are_kept_for_each_variant() {
         [("Plain", 1, 0), ("Refuse", 0, 1), ("Write", 2, 0)]
     );
     assert_eq!(commands.stats().applied, 3);
+}
+
+#[tokio::test]
+async fn an_evicted_id_blocks_only_its_own_caller() {
+    let callers = [None, Some("ant"), Some("bee")];
+    for first in callers {
+        let mut options = CommandOptions::default();
+        options.receipts_max = 1;
+        let commands = Commands::<Later>::with_state_and_options(&store(), "", options);
+        send(&commands, first, "r1").await;
+        send(&commands, Some("busy"), "other").await;
+        for caller in callers {
+            let commands = caller.map_or_else(|| commands.clone(), |it| commands.for_caller(it));
+            let sent = commands.send(&"r1".parse().unwrap(), &Later::Plain).await;
+            assert_eq!(
+                matches!(sent, Err(CommandError::AlreadyRun)),
+                caller == first,
+                "{first:?}, {caller:?}"
+            );
+        }
+    }
 }

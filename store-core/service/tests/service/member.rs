@@ -7,7 +7,11 @@ use proposer::{
     Handler, HistoryError, Key, Limits, LogHealth, Loopback, Proposal, Proposer, Quorum, Rejected,
     Replica, StartError, Term, Version,
 };
+use store_core::Store;
+use store_service::{Commands, TypedCommand};
 use tokio::sync::watch;
+
+use crate::support::Tables;
 
 pub(crate) struct Member {
     /// The term that this member leads. At first, it follows.
@@ -126,4 +130,12 @@ impl Cluster for Member {
     fn stats(&self) -> ClusterStats {
         ClusterStats::default()
     }
+}
+
+/// Returns the commands of another process, which plays the leader from now on. It shares only the store with the earlier ones.
+pub(crate) fn of_new_leader<C: TypedCommand<Schema = Tables>>(
+    store: &Store<Tables>,
+) -> Commands<C> {
+    *store.dispatcher() = None;
+    Commands::new(store)
 }

@@ -7,6 +7,7 @@ use store_core::{Encoding as _, Meta, Read as _, Store, WriteError, WriteTx, sch
 use store_service::*;
 
 use crate::forwarding::following;
+use crate::member::of_new_leader;
 use crate::support::*;
 
 /// [`Increment`] in a release whose refusals are only texts.
@@ -97,9 +98,8 @@ async fn a_value_keeps_its_format() {
 #[tokio::test]
 async fn a_refusal_of_another_type_is_converted_or_reported_with_its_text() {
     let (store, _) = following(Vec::new());
-    let (old, later) = (Commands::new(&store), Commands::new(&store));
-    // The newest one leads.
-    let typed = Commands::new(&store);
+    let (old, later) = (of_new_leader(&store), of_new_leader(&store));
+    let typed = of_new_leader(&store);
     let refused = old.send(&id(1), &Untyped(Increment::Refuse)).await;
     assert_eq!(refused, Err(CommandError::Refused("not 1".to_owned())));
     let refused = typed.send(&id(1), &Increment::Refuse).await;
@@ -109,7 +109,7 @@ async fn a_refusal_of_another_type_is_converted_or_reported_with_its_text() {
     let refused = later.send(&id(2), &Later(Increment::RefuseWith(1))).await;
     assert_matches!(&refused, Err(CommandError::UnreadableRefusal { text, cause }) if text == "too long" && cause.contains("`value`"));
 
-    let _old_leader = Commands::<Untyped>::new(&store);
+    let _old_leader = of_new_leader::<Untyped>(&store);
     let refused = typed.send(&id(3), &Increment::Refuse).await.unwrap_err();
     assert_eq!(
         refused.to_string(),

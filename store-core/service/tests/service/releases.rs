@@ -9,6 +9,7 @@ use store_core::{Encoding as _, Read as _, Store, WriteTx};
 use store_service::{CommandError, Commands, ExecuteError, Receipt, TypedCommand};
 
 use crate::forwarding::following;
+use crate::member::of_new_leader;
 use crate::support::*;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -94,7 +95,7 @@ where
     Leader: TypedCommand<Schema = Tables>,
     C: TypedCommand<Schema = Tables, Reply = String, Error = Unwanted>,
 {
-    let (caller, _leader) = (Commands::new(store), Commands::<Leader>::new(store));
+    let (caller, _leader) = (of_new_leader(store), of_new_leader::<Leader>(store));
     let done = caller.send(&id(1), command).await?;
     Ok(format!("{} at {}", done.value, done.version))
 }

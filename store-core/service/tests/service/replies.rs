@@ -11,6 +11,7 @@ use store_core::{Encoding as _, Kind, Meta, Object, Read as _, Store, WriteTx, s
 use store_service::{CommandError, Commands, ExecuteError, Receipt, Refusal, TypedCommand};
 
 use crate::forwarding::following;
+use crate::member::of_new_leader;
 use crate::support::{Increment, Tables, Unwanted, id, value};
 
 /// Objects in all the places where a reply can have them, and values that `MessagePack` encodes in special ways.
@@ -265,15 +266,14 @@ async fn a_retry_is_recognized_whatever_the_order_of_its_fields() {
 #[tokio::test]
 async fn a_command_that_the_leader_does_not_know_can_be_retried() {
     let (store, _) = following(Vec::new());
-    // The newest one leads.
-    let (old, new) = (Commands::new(&store), Commands::new(&store));
+    let (old, new) = (of_new_leader(&store), of_new_leader(&store));
     let removed = old.send(&id(1), &Sorted::Old).await;
-    let _old_leader = Commands::<Sorted>::new(&store);
+    let _old_leader = of_new_leader::<Sorted>(&store);
     for ended in [removed, new.send(&id(2), &Rotated::New).await] {
         assert_matches!(&ended, Err(CommandError::Unavailable(_)));
     }
     assert_eq!(value(&store), 0);
-    let _new_leader = Commands::<Rotated>::new(&store);
+    let _new_leader = of_new_leader::<Rotated>(&store);
     assert_eq!(new.send(&id(2), &Rotated::New).await.unwrap().value, "1");
 }
 

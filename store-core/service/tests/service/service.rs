@@ -205,3 +205,14 @@ async fn the_first_failure_ends_the_service_but_an_error_of_a_leader_task_does_n
     store.close();
     service.run().await.unwrap_err();
 }
+
+#[tokio::test(start_paused = true)]
+async fn settling_returns_the_failure_of_a_task() {
+    let (_store, mut service, _) = start();
+    service.leader_task("broken", async |_, _| panic!("as ordered"));
+    let failure = service.settle().await.unwrap_err().to_string();
+    assert_eq!(
+        failure,
+        "the task `broken` has failed: it panicked: as ordered"
+    );
+}

@@ -6,6 +6,9 @@ const EMPTY_SOME: &str = "it has `Some` of a value that is encoded like `None`, 
     read back as `None`; use an enum with a variant for each case, or write `None`";
 const PRIVATE_NUMBER: &str = "it has a number of `serde_json` with the feature `arbitrary_precision`, which a build without that feature \
     would read as a map; store the JSON as a `String`, or turn the feature off. `cargo tree -e features -i serde_json` shows its source";
+/// The refusal of a value whose stowed parts have other types after a round trip.
+pub(crate) const OTHER_STOWED_TYPE: &str = "a stowed value would be read back as another type, because an untagged enum takes its first \
+    stowed variant; stow the whole enum instead of its variants, which reads the same stored data";
 
 /// What a pass over a value has met.
 #[derive(Clone, Copy, Debug, Default)]

@@ -13,8 +13,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::object::caught::caught;
-use crate::object::codec::fragile::Fragile;
-use crate::object::codec::messagepack::{decode, encode_sorted, with_stack_for};
+use crate::object::codec::fragile::{Fragile, OTHER_STOWED_TYPE};
+use crate::object::codec::messagepack::{self, decode, encode_sorted, with_stack_for};
 use crate::object::error::WriteError;
 use crate::object::purpose::{self, Purpose};
 use crate::object::{ROUND_TRIP_CHANGES_MAX, distance};
@@ -160,7 +160,10 @@ fn settled<T: Serialize + DeserializeOwned + Send>(
     value: &T,
     check: Check,
 ) -> Result<Vec<u8>, DecodeError> {
-    let (mut bytes, given) = encode_sorted(value)?;
+    let (encoded, within) = purpose::with_stowed_types(|| encode_sorted(value));
+    let (mut bytes, given) = encoded?;
+    // Sorting may visit a value several times, so the comparison needs plain passes.
+    let types_in = |value: &T| purpose::with_stowed_types(|| messagepack::check(value)).1;
     for _ in 0..=ROUND_TRIP_CHANGES_MAX {
         let copy: T =
             read(&bytes).map_err(|error| format!("its encoding cannot be decoded: {error}"))?;
@@ -168,6 +171,9 @@ fn settled<T: Serialize + DeserializeOwned + Send>(
         // A collection that cannot be sorted may never come back in the same order.
         if distance(&bytes, &again) == 0 {
             check(given, kept)?;
+            if within != 0 && types_in(value) != types_in(&copy) {
+                return Err(OTHER_STOWED_TYPE.into());
+            }
             return Ok(again);
         }
         bytes = again;

@@ -161,7 +161,7 @@ impl<'a> Examiner<'a> {
         for (at, group) in irregular {
             let step = node.step(&node.parts[at].0).to_vec();
             self.within(&step, |this| {
-                this.place_irregular(&mut node.parts[at], &group)
+                this.place_irregular(&mut node.parts[at], &group);
             });
         }
         let named = entries(stored).filter(|_| is_struct && self.declared.is_converted);

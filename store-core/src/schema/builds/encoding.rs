@@ -33,7 +33,7 @@ impl Builds {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let (mut out, legacy) = (Vec::new(), &self.legacy);
         write_list(&self.order, &mut out, |it, out| {
-            write_number(it.build.0, out)
+            write_number(it.build.0, out);
         });
         write_number(self.writer.0, &mut out);
         write_number(self.has_read_stowed.into(), &mut out);
@@ -43,7 +43,7 @@ impl Builds {
         });
         write_number(legacy.before.get(), &mut out);
         write_list(&legacy.leftovers, &mut out, |path, out| {
-            write_text(path, out)
+            write_text(path, out);
         });
         write_list(&legacy.in_use, &mut out, |hashes, out| {
             write_list(hashes, out, |hash, out| write_number((*hash).into(), out));

@@ -65,8 +65,8 @@ fn write_each(
     write: impl Fn(&mut WriteTx<'_, Tables>, u32) -> Result,
 ) -> Result {
     for first in (0..count).step_by(GROUP as usize) {
-        let mut group = first..count.min(first + GROUP);
-        let written = store.update(|tx| group.try_for_each(|number| write(tx, number)));
+        let group = first..count.min(first + GROUP);
+        let written = store.update(|tx| group.clone().try_for_each(|number| write(tx, number)));
         written.map_err(|error| error.to_string())?;
     }
     Ok(())

@@ -159,7 +159,9 @@ impl<T: Part> Part for HashSet<Item<T>> {
     }
 
     fn facts(&self, at: &str, out: &mut Facts) {
-        self.iter().for_each(|it| it.0.facts(at, out));
+        for it in self {
+            it.0.facts(at, out);
+        }
     }
 }
 

@@ -19,9 +19,12 @@ fn key(number: u8) -> Key {
 
 fn with_jobs(ids: impl IntoIterator<Item = String>) -> Store<Jobs> {
     let store = Store::new(Loopback::new()).unwrap();
-    let mut ids = ids.into_iter();
+    let jobs = Vec::from_iter(ids.into_iter().map(Job::new));
     store
-        .update(|tx| ids.try_for_each(|id| tx.create(Job::new(id)).map(drop)))
+        .update(|tx| {
+            jobs.iter()
+                .try_for_each(|job| tx.create(job.clone()).map(drop))
+        })
         .unwrap();
     store
 }

@@ -181,7 +181,7 @@ fn a_member_that_was_opened_before_the_fork_does_not_start() {
         names_the_fork(&lone_member(storage).bootstrap().unwrap_err())
     }));
     assert!(contents(dir.path()) == before);
-    let store = Store::new(logs.unwrap().0).unwrap();
+    let store = Store::<Jobs>::new(logs.unwrap().0).unwrap();
     store.update(|tx| tx.create(Job::new("parent"))).unwrap();
 }
 

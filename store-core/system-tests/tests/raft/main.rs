@@ -35,6 +35,7 @@ mod refused_forces;
 mod removal;
 mod renewal;
 mod replacement;
+mod same_mistakes;
 mod saves;
 mod schema_histories;
 mod slow_connections;

@@ -187,14 +187,14 @@ fn members_agree_if_the_operator_follows_the_guide() {
 fn a_member_that_differs_is_reported_until_it_is_replaced() {
     let (world, same, differs) = (World::new(1), Some(""), Some("flag"));
     world.commit(0, 0, None);
-    world.start(1, 2);
-    world.start(2, 2);
+    world.start(1, 3);
+    world.start(2, 3);
     let without_third = [same, same, None].map(|it| it.map(str::to_owned));
     until("a comparison of one release", || {
         (world.reports()[0] == without_third).then_some(())
     });
 
-    world.start(3, member::ODD_TWO);
+    world.start(3, member::ODD_THREE);
     await_report(&world, &[same, same, differs]);
     for (path, expected) in [
         (
@@ -233,12 +233,12 @@ fn a_member_that_differs_is_reported_until_it_is_replaced() {
     await_report(&world, &[differs, None, differs]);
     // The alarm outlasts its member.
     world.stop(3);
-    world.start(2, 2);
+    world.start(2, 3);
     until("a comparison without it", || {
         (world.reports()[0][1].as_deref() == same).then_some(())
     });
     assert_eq!(world.reports()[0][2].as_deref(), differs);
-    world.replace(3, 2);
+    world.replace(3, 3);
     await_report(&world, &[same; 3]);
 }
 

@@ -360,7 +360,7 @@ impl Player {
 
     fn transaction(&mut self, store: &Store<Monitored>, play: fn(&mut Self, &mut Tx<'_>)) {
         let (before, mut bytes) = (self.model.clone(), 0);
-        let done = store.update(|tx| {
+        let done = store.update_mut(|tx| {
             play(self, tx);
             bytes = tx.bytes();
             assert_eq!(bytes, encoded_len(tx.changes()));
@@ -379,19 +379,23 @@ impl Player {
         let mut effects = Vec::new();
         let done = store.batch(|batch| {
             for _ in 0..3 {
-                let mut after = self.clone();
                 let step = batch.step(|tx| {
-                    let before = tx.bytes();
-                    after = self.clone();
+                    let (before, mut after) = (tx.bytes(), self.clone());
                     after.play(tx);
                     // A step that is too large would end the batch.
                     let fits = after
                         .model
                         .admits(after.model.changes(), tx.bytes() - before);
-                    fits.then_some(()).ok_or(())
+                    if fits {
+                        Ok(after)
+                    } else {
+                        Err(Box::new(after))
+                    }
                 });
+                let is_applied = step.is_ok();
+                let after = step.unwrap_or_else(|it| *it);
                 self.random = after.random;
-                if step.is_ok() {
+                if is_applied {
                     self.model = after.model;
                     effects.append(&mut self.model.effects);
                 }

@@ -1,5 +1,6 @@
 //! Calls of `Store::modify_async`, whose closure runs before the lock, on a state that may be outdated.
 
+use std::cell::Cell;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
@@ -18,7 +19,7 @@ const AFTER: &str = " modified after ";
 /// because the future would keep a killed store open.
 pub(crate) fn submit(store: &SimStore, log: &Log, random: &mut Random, report: &Report) {
     let client = format!("{CLIENT}{}", random.below(3));
-    let mut ticks = random.one_in(2).then(|| random.below(60) as u64);
+    let ticks = Cell::new(random.one_in(2).then(|| random.below(60) as u64));
     let call = store.modify_async::<Worker>(&client, |worker| {
         // The log continues while the closure first runs.
         ticks.take().into_iter().for_each(|ticks| log.pass(ticks));

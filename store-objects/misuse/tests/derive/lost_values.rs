@@ -18,7 +18,11 @@ struct User {
     hits: AtomicU64,
     tags: Mutex<Vec<String>>,
     pair: Option<(std::sync::RwLock<u8>, u8)>,
+    until: Option<ZonedDateTime>,
 }
+
+#[derive(Debug, Serialize, Deserialize)]
+struct ZonedDateTime;
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Cell;

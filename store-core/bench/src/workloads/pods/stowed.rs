@@ -64,6 +64,6 @@ pub(in crate::workloads) fn clients(dir: &Path) -> Result<Clients> {
 
 pub(in crate::workloads) fn report_status(store: &Store<StowedPods>, name: &str) -> Result<()> {
     let change = |row: &mut StowedPod| Ok(row.status.modify(report)?);
-    let written = store.try_modify::<_, anyhow::Error>(name, change);
+    let written = store.try_modify::<_, (), anyhow::Error>(name, change);
     written.map(drop).map_err(|error| anyhow!("{error}"))
 }

@@ -27,6 +27,7 @@ impl<T: Serialize + DeserializeOwned + Send> Serialize for Stowed<T> {
             // The store refuses it for the same reason as in a plain field.
             Content::Default(make) => return make().serialize(out),
         };
+        purpose::report_type(typeid::of::<T>());
         match purpose::current() {
             Purpose::Foreign | Purpose::Decoding if out.is_human_readable() => {
                 return self.get().map_err(ser::Error::custom)?.serialize(out);

@@ -46,41 +46,38 @@ struct Flag3 {
     meta: Meta,
 }
 
-/// A build that calls itself release 2, but has another default. No start can detect that.
-pub(super) const ODD_TWO: u8 = 4;
+/// A build that calls itself release 3, but has another conversion. No start can detect that.
+pub(super) const ODD_THREE: u8 = 4;
 
 #[derive(Debug, Serialize, Deserialize, Object)]
-#[object(table = "flag")]
+#[object(table = "flag", format = 2, older(1 = Flag2))]
 struct OddFlag {
     #[key]
     id: u64,
-    alias: u64,
-    #[serde(default = "odd_owner")]
-    owner: u64,
+    #[unique]
+    alias: String,
+    owner: Stowed<Option<u64>>,
     meta: Meta,
 }
 
-const fn odd_owner() -> u64 {
-    7
-}
-
 impl From<Flag2> for OddFlag {
-    fn from(
-        Flag2 {
-            id, alias, meta, ..
-        }: Flag2,
-    ) -> Self {
-        let owner = odd_owner();
-        Self {
+    fn from(old: Flag2) -> Self {
+        let Flag3 {
             id,
             alias,
+            owner,
+            meta,
+        } = old.into();
+        Self {
+            id,
+            alias: alias + "!",
             owner,
             meta,
         }
     }
 }
 
-schema! { struct OddTwo { OddFlag } }
+schema! { struct OddThree { OddFlag } }
 schema! { struct One { Flag } }
 schema! { struct Two { Flag2 } }
 schema! { struct Three { Flag3 } }
@@ -186,9 +183,9 @@ pub(super) fn start(release: u8, id: u64, place: Place<'_>) -> Arc<dyn Member> {
         run::<One, Flag>,
         run::<Two, Flag2>,
         run::<Three, Flag3>,
-        run::<OddTwo, OddFlag>,
+        run::<OddThree, OddFlag>,
     ];
-    let name = if release == ODD_TWO { 2 } else { release };
+    let name = if release == ODD_THREE { 3 } else { release };
     start[usize::from(release) - 1](name, id, place)
 }
 

@@ -2,13 +2,21 @@
 
 use std::error::Error;
 
+use serde_json::value::RawValue;
 use store_core::internal::json_fields::field_at;
 use store_core::internal::offline::excerpt;
 
+use crate::format::Line;
 use crate::values::Value;
 
+/// Describes an error in the object of a line, which borrows from `value`.
+pub(crate) fn located_in(value: &Value, line: &Line<'_>, error: &(dyn Error + 'static)) -> String {
+    let offset = |json: &RawValue| json.get().as_ptr().addr() - value.text.as_ptr().addr();
+    located(value, line.object.or(line.base64).map_or(0, offset), error)
+}
+
 /// Describes an error in the JSON that begins at the byte `start` of a value.
-pub(super) fn located(value: &Value, start: usize, error: &(dyn Error + 'static)) -> String {
+pub(crate) fn located(value: &Value, start: usize, error: &(dyn Error + 'static)) -> String {
     let text = error.to_string();
     let line_of = |before: &[u8]| value.line + before.split(|byte| *byte == b'\n').count() - 1;
     let json = error.downcast_ref::<serde_json::Error>();

@@ -86,7 +86,8 @@ impl Precedents {
         let dropped = self.dropped(tables, kind);
         tables.visit_residues(kind.ordinal, &mut |object, residue| {
             let (reading, age) = (residue.reading(), age_of(object.meta().version));
-            for filled in reading.defaults.iter().filter(|_| age != Age::Accepted) {
+            // Also in a record that this build has accepted: as a canary, it has recorded no default, so a later build may have another.
+            for filled in &reading.defaults {
                 let mut recorded = keys_of(kind, filled)
                     .into_iter()
                     .filter_map(|key| self.defaults.get(&key));

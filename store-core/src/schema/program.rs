@@ -90,9 +90,9 @@ impl Program {
             .get_or_init(|| Build::running(self.schema.type_id))
     }
 
-    /// Whether stowed values may have misfits that this build has not seen.
+    /// Whether stowed values may have misfits that this build has not seen, or defaults that it has not recorded.
     fn opens_stowed(&self, builds: Option<&Builds>) -> bool {
-        let has_read = builds.is_some_and(|it| it.has_read_stowed && it.writer == self.build());
+        let has_read = builds.is_some_and(|it| it.has_read_stowed && self.is_writer_of(it));
         !has_read && !self.is_read_replica.load(Ordering::Relaxed)
     }
 

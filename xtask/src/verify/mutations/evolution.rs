@@ -132,6 +132,12 @@ pub(super) const CLUSTER_BUGS: &[Edit] = &[
 /// The bugs that single cases show.
 pub(super) const STORY_BUGS: &[Edit] = &[
     Edit {
+        what: "a former canary records no default in a stowed value",
+        file: PROGRAM,
+        original: "it.has_read_stowed && self.is_writer_of(it)",
+        replacement: "it.has_read_stowed && (self.is_writer_of(it) || BUG && it.writer == self.build())",
+    },
+    Edit {
         what: "a leftover refuses a write",
         file: "store-core/src/schema/merge.rs",
         original: "!builds.legacy.excuses(old, it)",

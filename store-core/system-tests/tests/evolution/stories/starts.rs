@@ -2,9 +2,10 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use proposer_journal::{Journal, JournalOptions};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
-use store_core::{Meta, Object, Read as _, Stowed, schema};
+use store_core::{Meta, Object, Read as _, Store, StoreOptions, Stowed, schema};
 
 use super::{assert_refused, compact, dir, open};
 
@@ -68,6 +69,41 @@ fn a_default_struct_may_gain_a_field_but_not_change_one_even_after_a_rollback() 
         read!(dir, two_cpus),
         "`limits.cpus` of job `0` is not stored, and its default has changed",
     );
+}
+
+parts! {
+    struct NoLimits {}
+    struct SomeLimits { #[serde(default)] limits: Limits }
+    struct HighLimits { #[serde(default = "two_cpus")] limits: Limits }
+}
+release!(stowed_bare { spec: Stowed<NoLimits> });
+release!(stowed_limited { spec: Stowed<SomeLimits> });
+release!(stowed_two_cpus { spec: Stowed<HighLimits> });
+
+#[test]
+fn the_default_of_a_canary_counts_once_that_is_no_canary_and_before_any_other() {
+    for is_confirmed in [true, false] {
+        let dir = dir();
+        create!(
+            dir,
+            stowed_bare {
+                spec: Stowed::new(&NoLimits {}).unwrap()
+            }
+        );
+        let journal = Journal::open(&dir, JournalOptions::default()).unwrap();
+        let canary = StoreOptions {
+            is_canary: true,
+            ..StoreOptions::default()
+        };
+        drop(Store::<stowed_limited::Tables>::with_options(journal, canary).unwrap());
+        if is_confirmed {
+            read!(dir, stowed_limited).unwrap();
+            assert_refused(read!(dir, stowed_two_cpus), "its default has changed");
+        } else {
+            read!(dir, stowed_two_cpus).unwrap();
+            assert_refused(read!(dir, stowed_limited), "its default has changed");
+        }
+    }
 }
 
 parts! {

@@ -29,12 +29,14 @@ pub struct LogStats {
     pub checkpoint_error: Option<String>,
     /// Number of transactions that the log has written again, because a failover of its database had lost them.
     pub repaired_versions: u64,
+    /// Why the log cannot do that, if its database refuses to tell whether it was a standby. Each loss then halts the log.
+    pub why_no_repair: Option<String>,
     /// Whether the log allows no election and no linearizable read until an operator resumes it. Only a log in a database halts.
     pub is_halted: bool,
     /// The version of each state that an instance has saved in the database, because the log there had lost writes.
     pub rescued_versions: Vec<Version>,
-    /// When an epoch has last begun after a restart or a failover of the database that the previous leader has not survived. Nobody can
-    /// tell whether writes were lost then.
+    /// When an epoch has last begun after a restart or a failover of the database that the previous leader has not survived, or after
+    /// a halt whose writes an operator has given up. Nobody can tell whether writes were lost then.
     pub last_unwitnessed_epoch: Option<SystemTime>,
 }
 
@@ -52,6 +54,7 @@ impl Default for LogStats {
             failed_checkpoints: 0,
             checkpoint_error: None,
             repaired_versions: 0,
+            why_no_repair: None,
             is_halted: false,
             rescued_versions: Vec::new(),
             last_unwitnessed_epoch: None,

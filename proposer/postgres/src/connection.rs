@@ -6,6 +6,7 @@ mod keywords;
 mod link;
 mod location;
 mod login;
+mod names;
 mod prepared;
 mod session;
 mod statement;

@@ -98,11 +98,25 @@ impl Database {
     /// Like [`open`](Self::open), but the start first ends a [halt](crate#halts) with the chosen state, and **fails if the log is not
     /// halted**. A new epoch begins, and the instances that wait go on by themselves.
     ///
-    /// If the service still exists on another server, the start halts it there, or fails if it has newer writes there. Call this from a
-    /// command that an operator runs, because only a person knows which state is wanted.
+    /// If the service still exists on another server, the start halts it there, or fails if it has newer writes there. To go on with the
+    /// state of a copy, it must reach that original. It also waits three timeouts for an instance that is still rescuing its state, and then
+    /// fails. Call this from a command that an operator runs, because only a person knows which state is wanted.
     #[must_use = "nothing happens until a store starts the log"]
     pub fn resume(&self, choice: Resume) -> Postgres {
-        self.log(Origin::Resumed(choice))
+        self.log(Origin::Resumed {
+            choice,
+            gives_up: false,
+        })
+    }
+
+    /// Like [`resume`](Self::resume), but **gives up the writes that only the original of a copy has,** or only an instance whose rescue does
+    /// not end in time. It neither asks nor halts the original, and marks the new epoch as unwitnessed.
+    #[must_use = "nothing happens until a store starts the log"]
+    pub fn resume_giving_up(&self, choice: Resume) -> Postgres {
+        self.log(Origin::Resumed {
+            choice,
+            gives_up: true,
+        })
     }
 
     pub(crate) fn log(&self, origin: Origin) -> Postgres {

@@ -138,7 +138,7 @@ impl Driver {
             Origin::Existing => {}
             Origin::Empty => creation.run(&self.session, None)?,
             Origin::Backup(from) => creation.run(&self.session, Some(from))?,
-            Origin::Resumed(choice) => resume = Some(choice),
+            Origin::Resumed { choice, gives_up } => resume = Some((choice, gives_up)),
             Origin::Preview(version) => preview = Some(version),
         }
         self.wait_for(async {
@@ -158,8 +158,8 @@ impl Driver {
             shared.end(AbortReason::Stopped);
             return Ok(());
         }
-        if let Some(choice) = resume {
-            self.resume(choice)?;
+        if let Some((choice, gives_up)) = resume {
+            self.resume(choice, gives_up)?;
             self.run_until_idle()?;
         }
         self.is_starting = false;

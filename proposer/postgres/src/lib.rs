@@ -60,7 +60,8 @@
 //!    turns out to be read-only, the instance leaves it with all connections, and tries the other hosts first. No linearizable read
 //!    succeeds on a read-only server, so a backup there needs `--allow-stale`.
 //! 2. **Commands succeed within three timeouts and a lease,** which is 35 s by default, once the URL leads to a server that can commit.
-//!    Each further silent address adds a third of the timeout, and an instance that lags must first catch up. A leader that cannot write,
+//!    Each further silent address adds a third of the timeout, and an instance that lags must first catch up. After a promotion
+//!    that no instance has survived, add five leases. A leader that cannot write,
 //!    or cannot exchange commands, is replaced. So is one whose callback blocks, such as the filter of a watch. A callback counts as
 //!    blocked after the timeout or the lease, whichever is longer, and a further second for each MiB that it works on. So a restore causes
 //!    no election.
@@ -69,7 +70,7 @@
 //!    without clients. `/readyz` only says whether linearizable reads succeed.
 //! 4. **No fault of the network or the server is reported as damage,** or lets an instance write a new format while an old release runs.
 //!
-//! After a failed login, an instance waits for up to a second. If the server has refused it, the pause grows to three seconds. While a
+//! After a failed login, an instance waits for up to about a second, or three if the server has refused it, with some jitter. While a
 //! login hangs, the instance looks the hosts up and tries again each second. So give `pgbouncer` the role's SCRAM secret. It may hash a
 //! plain password at each login, and can then fall behind these attempts if it lacks processor time.
 //!
@@ -111,15 +112,19 @@
 //! | The log has lost writes. | It has a transaction that the log lacks, and may not repair that. | It marks the log, and then *rescues* its state. |
 //! | The tables are a dump, a subscriber, or a copy from a template. | Each election records the server's system identifier and the OIDs of the database and the table. After `pg_upgrade`, the table has the same OID, and its rows the same transaction IDs. | nothing, unless it has a state to rescue |
 //! | The server may be a physical copy. | The server has restarted or was replaced, and a starting instance has reached it through a host that the last leader's URL lacks. | nothing |
+//! | Two servers take writes. | A start asks all hosts, and finds two with the same last election, of which neither has run since then. One may be an old primary. The halt ends by itself once only one answers. | nothing |
 //!
 //! So a rollout to the URL of a copy stalls, while the old instances serve. A restart, a crash, `pg_upgrade`, a new name for the running
 //! server, and a failover without a loss need no command. An instance treats a physical copy with the same name as a failover.
 //!
 //! The subcommand `resume` of `store-cli`, or [`Database::resume`], ends a halt with the newest rescued state or with the database's. It
 //! first asks the hosts of its URL and of the last election. If the service still exists there, it halts that one, or refuses if that one
-//! has newer writes. It names each host that is away or refuses this URL's login, and goes on. If the chosen rescued state has another
-//! epoch than the database's, it rescues the database's, too. The chosen state then begins an epoch, and replaces the log as a checkpoint.
-//! The instances load it, and go on.
+//! has newer writes. If the chosen rescued state has another epoch than the database's, it rescues the database's, too. The chosen state
+//! then begins an epoch, and replaces the log as a checkpoint. The instances load it, and go on.
+//!
+//! `resume` refuses the state of a copy whose original it cannot reach. It also waits three timeouts for an instance that is still rescuing,
+//! and then refuses with that instance's error. Its flag `--give-up`, or [`Database::resume_giving_up`], goes on in both cases. It contacts no
+//! other server, and marks the epoch as unwitnessed.
 //!
 //! An instance may find its writes lost after a later term has begun. It then rescues its state without a halt, and rejoins with a
 //! checkpoint that the leader saves for it. If no other instance leads for two leases and a timeout, it fails, and a restart lets it
@@ -143,11 +148,13 @@
 //! | got its tables by physical replication | a restored dump |
 //! | has no recovery target | a standby that has stopped at a target |
 //!
-//! Otherwise the log halts. A standby that you detach on purpose, and promote within the window, still looks like a failover.
+//! Otherwise the log halts, as it does if the server refuses to tell the first or the last fact. `status` then says that the repair is not
+//! available. A standby that you detach on purpose, and promote within the window, still looks like a failover.
 //!
 //! **A failover loses no acknowledged write, and needs no command,** if those facts and these conditions hold:
 //!
-//! - The last leader survives, and reaches the new server within a lease of the first instance.
+//! - The last leader survives, and reaches the new server within a lease of the first instance that has survived, too. An instance that
+//!   has started since waits six leases, which is 30 s by default.
 //! - The standby lacks at most 16 MiB of rows, all from within the window, and all from after that leader's start. The window ends when the
 //!   instance has last reached the old server, so the outage does not count.
 //!
@@ -158,8 +165,8 @@
 //!    `store_repaired_versions_total` counts their transactions.
 //! 2. Each such statement checks the stamp of the server's last row, and the term that the instance has just read. It raises that term
 //!    above all that the instance has seen, which fails any concurrent repair or election.
-//! 3. After a promotion, each instance waits a lease before it stands for election or answers linearizable reads, and `status` says so. A
-//!    new term or a failed read restarts that wait. The last leader ends it early if its outage was shorter than a lease, and the server
+//! 3. After a promotion, each instance waits that time before it stands for election or answers linearizable reads, and `status` says so. An
+//!    election ends that wait, and any other new term or a failed read restarts it. The last leader ends it early if its outage was shorter than a lease, and the server
 //!    has the rows of all instances that it knew. After a restart, only the last leader goes on at once.
 //! 4. The next leader still begins an epoch, because the standby may lack an election whose winner has used further versions.
 //!

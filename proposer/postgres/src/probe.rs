@@ -14,6 +14,7 @@ use crate::rescue;
 pub use crate::rescue::Rescued;
 use crate::servers;
 use crate::setup::Origin;
+use crate::tables::findings::Halt;
 use crate::tables::{additions, sql};
 
 /// An instance sends a heartbeat at least once a second.
@@ -78,6 +79,12 @@ pub struct Halted {
     pub originals: Vec<(String, i64)>,
     /// Each former or further host that cannot be asked, with the reason.
     pub unknown: Vec<String>,
+    /// Whether this may be a copy that cannot be compared with its original.
+    pub lacks_original: bool,
+    /// The rescue that has yet to end, for the operator.
+    pub unfinished: Option<String>,
+    /// Whether the cause has the only way out, so that there is no choice.
+    pub has_twin: bool,
 }
 
 /// Says why the log is halted for an instance with this URL, if it is. Also lists the rescued states, the newest last.
@@ -92,12 +99,19 @@ pub fn doubts(database: &Database) -> Result<(Option<Halted>, Vec<Rescued>), Sta
         let Some(halt) = here.halt(false) else {
             return Ok((None, rescued));
         };
-        let servers::Originals { found, unknown } = servers::originals(target, &here).await?;
-        let originals = found.into_iter().map(|(_, it)| (it.host, it.last.version));
+        let others = servers::originals(target, &here).await?;
+        let lacks_original = halt.is_elsewhere() && !others.has_last_election_of(&here);
+        let originals = others
+            .found
+            .into_iter()
+            .map(|(_, it)| (it.host, it.last.version));
         let halted = Halted {
             cause: halt.to_string(),
             originals: originals.collect(),
-            unknown,
+            unknown: others.unknown,
+            lacks_original,
+            unfinished: rescue::unfinished(&session, &here, &rescued).await?,
+            has_twin: matches!(halt, Halt::Twins(..)),
         };
         Ok((Some(halted), rescued))
     })

@@ -6,9 +6,10 @@ use proposer::{Epoch, LogPosition, Replica, Version};
 use tokio_postgres::Row;
 
 use crate::checkpoint::{Saved, write_parts};
-use crate::connection::statement;
+use crate::connection::{Session, statement};
 use crate::error::{Error, Result};
 use crate::shared::Shared;
+use crate::tables::findings::Findings;
 use crate::tables::seal::random;
 use crate::tables::sql::halt as sql;
 
@@ -82,4 +83,34 @@ pub(crate) fn save(shared: &Shared, replica: &dyn Replica) -> Result {
     );
     let (count, _) = written.map_err(|error| Error::unavailable(error.to_string()))?;
     write(statement!(sql::PUBLISH_RESCUE, id, count))
+}
+
+/// Describes the running instance that has yet to rescue the newest state, if there is one. `all` are the rescued states.
+pub(crate) async fn unfinished(
+    session: &Session,
+    here: &Findings,
+    all: &[Rescued],
+) -> Result<Option<String>> {
+    if !here.is_holder_running || here.lost_version <= newest_version(all).max(here.last.version) {
+        return Ok(None);
+    }
+    let Some(holder) = session.repeat(statement!(sql::HOLDER)).await?.pop() else {
+        return Ok(None);
+    };
+    let (name, version): (&str, _) = (holder.try_get("name")?, here.lost_version);
+    let error = holder.try_get::<_, Option<&[u8]>>("error")?;
+    let error = error.map_or_default(|it| {
+        format!(
+            ", and its last attempt has failed: {}",
+            String::from_utf8_lossy(it)
+        )
+    });
+    Ok(Some(format!(
+        "the instance {name} is still rescuing version {version}{error}"
+    )))
+}
+
+/// Returns the version of the last state in a list, or zero.
+pub(crate) fn newest_version(all: &[Rescued]) -> i64 {
+    all.last().map_or(0, |it| it.version.get().cast_signed())
 }

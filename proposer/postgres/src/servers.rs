@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use proposer::{DatabaseProblem, LogPosition};
 
-use crate::connection::{Connection, Dialer, Session, Target};
+use crate::connection::{Connection, Dialer, Session, Target, statement};
 use crate::error::{Origin, Result};
 use crate::tables::findings::Findings;
+use crate::tables::sql;
 
 /// The other places of a service whose log is halted here.
 #[derive(Default)]
@@ -17,10 +18,24 @@ pub(crate) struct Originals {
     pub(crate) unknown: Vec<String>,
 }
 
+impl Originals {
+    /// Whether one of them has all elections that a copy has. Otherwise they are only former primaries.
+    pub(crate) fn has_last_election_of(&self, copy: &Findings) -> bool {
+        self.found
+            .iter()
+            .any(|(_, it)| it.elected_term >= copy.elected_term)
+    }
+}
+
 /// `applied` is the position of the caller's state.
 pub(crate) async fn inspect(session: &Session, applied: LogPosition) -> Result<Findings> {
     let (connection, rows) = session.repeat_on(Findings::statement(applied)).await?;
-    Findings::of(&rows?, &connection.host)
+    let mut findings = Findings::of(&rows?, &connection.host)?;
+    // Not through the session, which would take a refusal for a reason to log in again.
+    let origin = connection.send(statement!(sql::halt::ORIGIN));
+    findings.add_origin(session.dialer().target.in_time(origin).await)?;
+    findings.twin = session.dialer().twin_of(findings.server);
+    Ok(findings)
 }
 
 /// The caller sets the deadline.
@@ -31,12 +46,20 @@ pub(crate) async fn inspect_on(connection: &Connection) -> Result<Findings> {
 
 /// Asks all hosts, and chooses the server that has the service. A start does not know the service's ID yet.
 pub(crate) async fn survey(dialer: &Dialer, service: Option<i64>) {
-    let rank = async |connection: &Connection| {
+    let ask = async |connection: &Connection| {
         let findings = inspect_on(connection).await.ok();
-        let findings = findings.filter(|it| service.is_none_or(|own| own == it.service));
-        Ok(findings.as_ref().map(Findings::rank))
+        Ok(findings.filter(|it| service.is_none_or(|own| own == it.service)))
     };
-    Box::pin(dialer.choose_best(rank)).await;
+    let rank = |findings: &Option<Findings>| findings.as_ref().map(Findings::rank);
+    let answers = Box::pin(dialer.choose_best(ask, rank)).await;
+    let all = || answers.iter().flatten();
+    let twins = all().filter_map(|one| {
+        Some((
+            one.server,
+            all().find(|it| it.is_twin_of(one))?.host.clone(),
+        ))
+    });
+    dialer.note_twins(twins.collect());
 }
 
 /// Asks the hosts of the URL, and those of the last election, with the login of the URL.

@@ -24,7 +24,11 @@ pub(crate) enum Origin {
     Existing,
     Empty,
     Backup(Box<dyn Read + Send>),
-    Resumed(Resume),
+    Resumed {
+        choice: Resume,
+        /// Whether to go on without an original or a rescue.
+        gives_up: bool,
+    },
     /// It only loads the rescued state with this version, or else the log, and then stops.
     Preview(Option<i64>),
 }

@@ -17,7 +17,11 @@ const RESCUED: &str =
     "`resume --rescued` goes on with the newest rescued state. Choose it after a failover.";
 const DATABASE: &str = "`resume --database` goes on with the database's state. Choose it after a deliberate recovery, or for a move.";
 const ORIGINAL: &str = "That halts the original, or fails if it has newer writes. For a second service, use `backup` and `init --from`.";
-const UNKNOWN: &str = "If the service could still run there, stop that server, or run `ALTER ROLE ... NOLOGIN` there.";
+const NO_ORIGINAL: &str = "The original cannot be reached, so that needs `--give-up`, which loses the writes that this copy lacks. If instances \
+    still run with the old URL, first save their state with `backup --allow-stale FILE`.";
+const UNFINISHED: &str =
+    "Both choices wait for that, and `resume --rescued` then goes on with its state.";
+const UNKNOWN: &str = "If the service could still run there, stop its instances.";
 const KEPT: &str = "`rescued save VERSION FILE` writes a rescued state as a backup, and `rescued delete VERSION` removes it.";
 
 /// End the halt of a log in PostgreSQL
@@ -27,15 +31,14 @@ const KEPT: &str = "`rescued save VERSION FILE` writes a rescued state as a back
 #[derive(Clone, Debug, Parser)]
 pub struct ResumeCommand {
     /// Go on with the newest rescued state, which has the writes that the database has lost
-    #[arg(
-        id = "resume_rescued",
-        long = "rescued",
-        conflicts_with = "resume_database"
-    )]
+    #[arg(id = "resume_rescued", long = "rescued", group = "resume_choice")]
     rescued: bool,
     /// Go on with the state in the database
-    #[arg(id = "resume_database", long = "database")]
+    #[arg(id = "resume_database", long = "database", group = "resume_choice")]
     database: bool,
+    /// Give up the writes that only the original of this copy has, or only an instance whose rescue fails. It contacts no other server
+    #[arg(id = "resume_give_up", long = "give-up", requires = "resume_choice")]
+    gives_up: bool,
 }
 
 /// Save or delete a state that an instance has rescued in PostgreSQL. `resume` lists them
@@ -78,8 +81,8 @@ impl ResumeCommand {
         let database = settings.database("resume")?;
         let report = match (self.rescued, self.database) {
             (false, false) => choices::<S>(settings, &database)?,
-            (true, _) => resume::<S>(settings, &database, Resume::Rescued)?,
-            (_, true) => resume::<S>(settings, &database, Resume::Database)?,
+            (true, _) => resume::<S>(settings, &database, Resume::Rescued, self.gives_up)?,
+            (_, true) => resume::<S>(settings, &database, Resume::Database, self.gives_up)?,
         };
         // The log is resumed even if the output is closed.
         _ = writeln!(out, "{}", printable(&report)).and_then(|()| out.flush());
@@ -144,6 +147,9 @@ fn summary<S: Schema>(store: &Store<S>) -> String {
 /// It loads one state at a time, because it may share a memory limit with an instance.
 fn choices<S: Schema>(settings: &StoreSettings, database: &Database) -> Result<String> {
     let (halt, rescued) = probe::doubts(database)?;
+    if let Some(halt) = halt.as_ref().filter(|it| it.has_twin) {
+        return Ok(halt.cause.clone());
+    }
     let describe = |version| -> Result<_> {
         let store = settings.start::<S>(probe::preview(database, version))?;
         Ok((store.view().version(), summary(&store)))
@@ -167,11 +173,16 @@ fn choices<S: Schema>(settings: &StoreSettings, database: &Database) -> Result<S
     for (host, version) in originals {
         _ = writeln!(report, "original  version {version}, at {host}");
     }
+    if let Some(rescue) = halt.as_ref().and_then(|it| it.unfinished.as_ref()) {
+        _ = write!(report, "\n{rescue}\n{UNFINISHED}");
+    }
+    let lacks_original = halt.as_ref().is_some_and(|it| it.lacks_original);
     let has_newer = rescued.last().is_some_and(|it| it.version > version);
     let advice = [
         (halt.is_some() && has_newer, RESCUED),
         (halt.is_some(), DATABASE),
-        (!originals.is_empty(), ORIGINAL),
+        (lacks_original, NO_ORIGINAL),
+        (!lacks_original && !originals.is_empty(), ORIGINAL),
         (!rescued.is_empty(), KEPT),
     ];
     for (_, line) in advice.iter().filter(|(applies, _)| *applies) {
@@ -192,9 +203,14 @@ fn resume<S: Schema>(
     settings: &StoreSettings,
     database: &Database,
     choice: Resume,
+    gives_up: bool,
 ) -> Result<String> {
-    let (halt, _) = probe::doubts(database)?;
-    let store = settings.start::<S>(database.resume(choice))?;
+    let (halt, log) = if gives_up {
+        (None, database.resume_giving_up(choice))
+    } else {
+        (probe::doubts(database)?.0, database.resume(choice))
+    };
+    let store = settings.start::<S>(log)?;
     let mut report = format!("resumed the log as {}", summary(&store));
     for version in store
         .log_stats()

@@ -53,8 +53,9 @@
 //! | command | what it does |
 //! |---|---|
 //! | `resume` | Changes nothing. Shows why the log is halted, if it is, and the version and the counts of the database's state and of each rescued one. |
-//! | `resume --rescued` | Ends the halt with the newest rescued state. It refuses while an instance is still rescuing a newer one. |
-//! | `resume --database` | Ends the halt with the database's state. Both forms halt the original of a copy, or refuse if that has newer writes. |
+//! | `resume --rescued` | Ends the halt with the newest rescued state. |
+//! | `resume --database` | Ends the halt with the database's state. On a copy, it must reach the original. Both forms halt the original, or refuse if that has newer writes. Both wait 30 s for an instance that is still rescuing, and then refuse. |
+//! | `resume … --give-up` | Goes on in spite of such a refusal, and contacts no other server. It loses the writes that only the original or that instance has, and marks the epoch as unwitnessed. |
 //! | `rescued save VERSION FILE` | Writes a rescued state as a backup. `-` means standard output. |
 //! | `rescued delete VERSION` | Deletes a rescued state. |
 //!

@@ -76,6 +76,14 @@ pub(crate) struct Host {
 }
 
 impl Host {
+    /// Returns the name that its certificate must have. A socket has none.
+    pub(super) fn certified_name(&self) -> &str {
+        match self.config.get_hosts() {
+            [Tcp(name)] => name,
+            _ => "",
+        }
+    }
+
     /// Looks its name up. `None` stands for a socket, or for the address in the URL.
     pub(crate) async fn addresses(&self) -> Result<Vec<Option<IpAddr>>> {
         let ([Tcp(name)], []) = (self.config.get_hosts(), self.config.get_hostaddrs()) else {
@@ -271,6 +279,7 @@ mod tests {
             ("postgres://127.8.0.1/db", true),
             ("postgres://[::1]/db", true),
             ("host=/run/pg options=-csearch_path=a", true),
+            ("host=/run/pg options=endpoint=a", true),
         ] {
             let address = Address::parse(url).unwrap();
             let attempts = address.tls.attempts(address.hosts[0].route);

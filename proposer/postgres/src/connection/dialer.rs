@@ -2,6 +2,7 @@
 //!
 //! Invariant: a connection is used only while its generation is the current one. Leaving a server, or finding another, begins the next.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -53,6 +54,8 @@ struct Choice {
     is_left: bool,
     /// Why the last search has failed, if it has.
     failure: Option<Error>,
+    /// Each server that has a twin, with the host of that.
+    twins: Vec<(i64, String)>,
 }
 
 /// The last failure, its time, and the pause that follows it.
@@ -196,14 +199,34 @@ impl Dialer {
         (answers, failures.into_iter().map(named).collect())
     }
 
-    /// Makes all connections go to the server with the greatest rank, among those that answer within the time of one attempt.
-    pub(crate) async fn choose_best<R: Ord>(&self, rank: impl AsyncFn(&Connection) -> Result<R>) {
-        let (answers, _) = self.ask_all(self.target.options.attempt(), rank).await;
-        let best = answers.into_iter().min_by(|one, other| other.2.cmp(&one.2));
-        if let Some((address, mut connection, _)) = best {
-            self.choose(address, &mut connection);
+    /// Makes all connections go to the server with the greatest rank, among those that answer within the time of one attempt. Returns all
+    /// answers.
+    pub(crate) async fn choose_best<T, R: Ord>(
+        &self,
+        ask: impl AsyncFn(&Connection) -> Result<T>,
+        rank: impl Fn(&T) -> R,
+    ) -> Vec<T> {
+        let (mut answers, _) = self.ask_all(self.target.options.attempt(), ask).await;
+        let best = answers.iter_mut().min_by_key(|it| Reverse(rank(&it.2)));
+        if let Some((address, connection, _)) = best {
+            self.choose(*address, connection);
             self.choice().failure = None;
         }
+        answers.into_iter().map(|it| it.2).collect()
+    }
+
+    pub(crate) fn note_twins(&self, twins: Vec<(i64, String)>) {
+        self.choice().twins = twins;
+    }
+
+    /// Returns the host of a server that the last survey could not tell from this one.
+    pub(crate) fn twin_of(&self, server: i64) -> Option<String> {
+        let choice = self.choice();
+        choice
+            .twins
+            .iter()
+            .find(|it| it.0 == server)
+            .map(|it| it.1.clone())
     }
 
     /// Whether the URL leads to more than one address.
@@ -365,7 +388,10 @@ impl Backoff {
     fn note(&mut self, result: Result<Connection>, target: &Target) -> Result<Connection> {
         let pause = self.0.take().map_or(POLL, |(_, _, pause)| pause * 2);
         result.inspect_err(|error| {
-            let pause = pause.min(longest_pause(error, target));
+            // So that the instances do not all return in the same moment.
+            let jitter =
+                0.75 + f64::from(getrandom::u32().unwrap_or(0)) / f64::from(u32::MAX) / 2.0;
+            let pause = pause.min(longest_pause(error, target)).mul_f64(jitter);
             self.0 = Some((error.clone(), Instant::now(), pause));
         })
     }

@@ -68,7 +68,9 @@ fn split_pairs(mut text: &str) -> Result<Settings> {
                 _ => break,
             }
         }
-        if quoted.is_none() && has_setting(key, &value) {
+        // An empty value is followed by a space.
+        let is_option = key == "options" && text[..text.len() - rest.len()].ends_with('=');
+        if quoted.is_none() && !is_option && has_setting(key, &value) {
             return Err(flaw(
                 "a value is empty, no space follows it, or it has a = without quotes",
             ));

@@ -143,7 +143,12 @@ impl Connection {
 
     /// Runs several statements without parameters. The caller sets the deadline.
     pub(crate) async fn run_script(&self, sql: &str) -> Result {
-        Ok(self.client.batch_execute(&self.in_schema(sql)).await?)
+        self.run_verbatim(&self.in_schema(sql)).await
+    }
+
+    /// Like [`run_script`](Self::run_script), for a text in which an `@` may be a part of a name.
+    pub(crate) async fn run_verbatim(&self, sql: &str) -> Result {
+        Ok(self.client.batch_execute(sql).await?)
     }
 
     fn in_schema(&self, sql: &str) -> String {

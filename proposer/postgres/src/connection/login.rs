@@ -182,10 +182,11 @@ impl Target {
         let handshake = Handshake::default();
         let mut first_error = None;
         for &attempt in self.address.tls.attempts(host.route) {
-            let tls = self
-                .address
-                .tls
-                .connector(host.route, attempt, &handshake)?;
+            let tls = self.address.tls.connector(
+                (host.certified_name(), host.route),
+                attempt,
+                &handshake,
+            )?;
             match config.ssl_mode(attempt).connect(tls).await {
                 Ok((client, socket)) => {
                     let mut connection = Connection::new(

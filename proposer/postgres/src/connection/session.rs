@@ -34,6 +34,10 @@ impl Session {
         Self::new(&Dialer::new(target), Reach::AnyServer, None)
     }
 
+    pub(crate) fn dialer(&self) -> &Dialer {
+        &self.dialer
+    }
+
     fn is_usable(&self, connection: &Connection) -> bool {
         connection.is_usable() && self.dialer.is_current(connection)
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
@@ -16,14 +16,16 @@ use rustls::server::ParsedCertificate;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
 };
-use tokio_postgres::Config;
 use tokio_postgres::config::{ChannelBinding, SslMode};
+use tokio_postgres::tls::MakeTlsConnect;
+use tokio_postgres::{Config, Socket};
 use tokio_postgres_rustls::MakeRustlsConnect;
-use x509_cert::der::oid::db::{rfc4519, rfc5280, rfc5912};
+use x509_cert::der::oid::db::rfc5912;
 use x509_cert::der::{Decode as _, Encode as _};
 use x509_cert::{Certificate, TbsCertificate};
 
 use crate::connection::keywords::Settings;
+use crate::connection::names;
 use crate::error::{Error, Result};
 
 const UNVERIFIED: &str = "Without `sslmode`, a server on another machine must have a certificate for its name. Add `sslrootcert=FILE` to the \
@@ -161,10 +163,10 @@ impl Tls {
     )]
     pub(super) fn connector(
         &self,
-        route: Route,
+        (host, route): (&str, Route),
         attempt: SslMode,
         handshake: &Handshake,
-    ) -> Result<MakeRustlsConnect> {
+    ) -> Result<Connector> {
         let provider = crypto::ring::default_provider();
         let is_used = attempt != SslMode::Disable;
         let verifier = Verifier {
@@ -173,7 +175,7 @@ impl Tls {
             } else {
                 None
             },
-            checks_name: self.mode(route) == Mode::VerifyFull,
+            name: (self.mode(route) == Mode::VerifyFull).then(|| host.to_owned()),
             handshake: handshake.clone(),
             algorithms: provider.signature_verification_algorithms,
         };
@@ -193,7 +195,7 @@ impl Tls {
             }
         };
         config.alpn_protocols = vec![b"postgresql".to_vec()];
-        Ok(MakeRustlsConnect::new(config))
+        Ok(Connector(MakeRustlsConnect::new(config)))
     }
 
     /// As in libpq, each mode checks the server's chain if a file of roots exists.
@@ -216,6 +218,24 @@ impl Tls {
         let mut store = RootCertStore::empty();
         store.add_parsable_certificates(listed.iter().cloned());
         Ok(Some(Roots { store, listed }))
+    }
+}
+
+/// Also connects to a host whose name is none of the DNS, such as `project:instance`.
+pub(super) struct Connector(MakeRustlsConnect);
+
+impl MakeTlsConnect<Socket> for Connector {
+    type Stream = <MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream;
+    type TlsConnect = <MakeRustlsConnect as MakeTlsConnect<Socket>>::TlsConnect;
+    type Error = <MakeRustlsConnect as MakeTlsConnect<Socket>>::Error;
+
+    fn make_tls_connect(
+        &mut self,
+        host: &str,
+    ) -> std::result::Result<Self::TlsConnect, Self::Error> {
+        // For an address, the handshake names no server.
+        let host = ServerName::try_from(host).map_or("0.0.0.0", |_| host);
+        MakeTlsConnect::<Socket>::make_tls_connect(&mut self.0, host)
     }
 }
 
@@ -249,7 +269,8 @@ struct Roots {
 #[derive(Debug)]
 struct Verifier {
     roots: Option<Roots>,
-    checks_name: bool,
+    /// The host for which the certificate must be, if the mode checks that.
+    name: Option<String>,
     handshake: Handshake,
     algorithms: WebPkiSupportedAlgorithms,
 }
@@ -268,19 +289,6 @@ fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Checked<()> {
         now if now > last => Err(CertificateError::Expired.into()),
         _ => Ok(()),
     }
-}
-
-/// Whether a certificate has no alternative names, and its common name is that of the host.
-fn has_common_name(certificate: &TbsCertificate, host: &str) -> bool {
-    let mut extensions = certificate.extensions().into_iter().flatten();
-    let mut attributes = certificate.subject().iter();
-    let name = attributes.find(|it| it.oid == rfc4519::CN);
-    let matches = |name: &[u8]| match (name.strip_prefix(b"*."), host.split_once('.')) {
-        (Some(domain), Some((_, own))) => domain.eq_ignore_ascii_case(own.as_bytes()),
-        _ => name.eq_ignore_ascii_case(host.as_bytes()),
-    };
-    !extensions.any(|it| it.extn_id == rfc5280::ID_CE_SUBJECT_ALT_NAME)
-        && name.is_some_and(|name| matches(name.value.value()))
 }
 
 impl ServerCertVerifier for Verifier {
@@ -307,11 +315,20 @@ impl ServerCertVerifier for Verifier {
                 )?;
             }
         }
-        if self.checks_name
-            && let Err(error) = parse().and_then(|parsed| verify_server_name(&parsed, host))
-            && !has_common_name(&content(certificate)?, &host.to_str())
-        {
-            return Err(error);
+        if let Some(name) = &self.name {
+            let presented = names::presented(&content(certificate)?, name)
+                .map_err(|_| CertificateError::BadEncoding)?;
+            if !presented.iter().any(|it| it.is_for(name)) {
+                let (expected, presented) = (
+                    host.to_owned(),
+                    presented.iter().map(|it| format!("{it:?}")).collect(),
+                );
+                return Err(CertificateError::NotValidForNameContext {
+                    expected,
+                    presented,
+                }
+                .into());
+            }
         }
         _ = self.handshake.0.set(certificate.clone().into_owned());
         Ok(ServerCertVerified::assertion())

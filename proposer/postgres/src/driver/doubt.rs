@@ -17,6 +17,9 @@ impl Driver {
 
     pub(super) fn inspect(&self) -> Result {
         let findings = self.findings()?;
+        lock(&self.shared.log_stats)
+            .why_no_repair
+            .clone_from(&findings.origin_refusal);
         self.shared
             .decide(|state, now, effects| state.inspect(findings, now, effects))
     }
@@ -55,7 +58,15 @@ impl Driver {
     }
 
     pub(super) fn rescue(&self) -> Result {
-        rescue::save(&self.shared, &*self.replica)?;
+        rescue::save(&self.shared, &*self.replica).inspect_err(|error| {
+            let report = statement!(
+                sql::halt::REPORT_RESCUE_ERROR,
+                self.shared.id,
+                error.to_string().into_bytes()
+            );
+            // `status` shows the error, too.
+            _ = self.wait_for(self.session.run(report));
+        })?;
         tracing::error!(
             "{}: the database has gone back in time, so this instance has rescued its state there, with version {}. The subcommand \
              `resume` shows it",

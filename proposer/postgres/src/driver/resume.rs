@@ -2,22 +2,34 @@
 //!
 //! This runs during a start, so nobody sees the replica's state before it is committed.
 
+use std::time::Instant;
+
 use proposer::Term;
+use tokio::time::sleep;
 
 use super::Driver;
 use crate::checkpoint::{Saved, write_parts};
 use crate::connection::{Connection, statement};
 use crate::error::{Error, Result};
-use crate::options::Resume;
+use crate::options::{POLL, Resume};
 use crate::rescue::{self, Rescued};
 use crate::servers::{self, inspect_on};
 use crate::state::State;
-use crate::tables::findings::Findings;
+use crate::tables::findings::{Findings, Halt};
 use crate::tables::row::Cursor;
 use crate::tables::seal::random;
 use crate::tables::sql;
 
 const CHANGED: &str = "the log has changed meanwhile; repeat the command";
+const NOT_HALTED: &str = "it is not halted. To go back to a rescued state, write it to a file with `rescued save`, and `restore` that";
+const UNFINISHED: &str = "Repeat the command once its `status` says that it has. If it cannot, run `backup --allow-stale FILE` beside it, repeat \
+    the command with `--give-up`, restart that instance, and `restore` the file if you want its writes";
+const GIVE_UP: &str = "To go on without the original, first run `backup --allow-stale FILE` beside the instance of the old URL whose `status` \
+    shows the greatest version, if any still runs. Then stop those instances, repeat the command with `--give-up`, and `restore` the file if \
+    you want its writes";
+
+/// A rescue gets this many timeouts.
+const RESCUE_TIMEOUTS: u32 = 3;
 
 fn refusal(what: impl std::fmt::Display) -> Error {
     Error::settings(format!("the log was not resumed: {what}"))
@@ -35,11 +47,25 @@ impl Driver {
         found.load(&self.shared, &*self.replica).map(drop)
     }
 
+    /// Gives a running instance time to finish its rescue. Returns the rescued states, and the rescue that is still unfinished.
+    fn await_rescue(&self) -> Result<(Findings, Vec<Rescued>, Option<String>)> {
+        let deadline = Instant::now() + RESCUE_TIMEOUTS * self.shared.target.options.timeout;
+        loop {
+            let (here, rescued) = (self.findings()?, self.rescued()?);
+            let unfinished = self.wait_for(rescue::unfinished(&self.session, &here, &rescued))?;
+            if unfinished.is_none() || deadline <= Instant::now() {
+                return Ok((here, rescued, unfinished));
+            }
+            self.wait_for(async { Ok(sleep(POLL).await) })?;
+        }
+    }
+
     /// The replica has the whole log.
-    pub(super) fn resume(&self, choice: Resume) -> Result {
-        let here = self.findings()?;
-        if here.halt(false).is_none() {
-            return Err(refusal("it is not halted"));
+    pub(super) fn resume(&self, choice: Resume, gives_up: bool) -> Result {
+        let (here, mut rescued, unfinished) = self.await_rescue()?;
+        let halt = here.halt(false).ok_or_else(|| refusal(NOT_HALTED))?;
+        if let Halt::Twins(..) = halt {
+            return Err(refusal(halt));
         }
         if here.is_subscribed {
             return Err(refusal(
@@ -49,18 +75,14 @@ impl Driver {
         if here.last != self.shared.look(State::cursor) {
             return Err(refusal(CHANGED));
         }
-        let newest = self.rescued()?.pop();
-        let rescued_version = newest
-            .as_ref()
-            .map_or(0, |it| it.version.get().cast_signed());
+        if let Some(rescue) = unfinished.filter(|_| !gives_up) {
+            return Err(refusal(format_args!("{rescue}. {UNFINISHED}")));
+        }
+        let rescued_version = rescue::newest_version(&rescued);
         if choice == Resume::Rescued {
-            if here.is_holder_running && rescued_version < here.lost_version {
-                return Err(refusal(format_args!(
-                    "an instance is still rescuing version {}; repeat the command when its `status` says that it has",
-                    here.lost_version
-                )));
-            }
-            let newest = newest.filter(|_| rescued_version > here.last.version);
+            let newest = rescued
+                .pop()
+                .filter(|_| rescued_version > here.last.version);
             let newest =
                 newest.ok_or_else(|| refusal("no rescued state is newer than the database's"))?;
             // Another epoch may have branched off from an earlier version, so the log may have writes that this state lacks.
@@ -72,7 +94,14 @@ impl Driver {
             }
             newest.load(&self.shared, &*self.replica)?;
         }
-        let passed = self.wait_for(Box::pin(self.halt_originals(&here)))?;
+        // The instances that have rescued a state have shown how far the original went.
+        let needs_original = halt.is_elsewhere() && choice == Resume::Database;
+        let passed = if gives_up {
+            0
+        } else {
+            self.wait_for(Box::pin(self.halt_originals(&here, needs_original)))?
+        };
+        let has_lost_writes = here.lost_version > rescued_version.max(here.last.version);
         let applied = self.replica.log_position().term.get().cast_signed();
         let term = passed.max(here.term).max(applied).saturating_add(1);
         let first = self.leap(
@@ -82,7 +111,7 @@ impl Driver {
         self.apply(vec![
             first.ok_or_else(|| refusal("its replica has no epochs"))?,
         ])?;
-        self.replace_log(&here, term)?;
+        self.replace_log(&here, term, gives_up || has_lost_writes)?;
         tracing::warn!(
             "{}: resumed the log with {}",
             self.shared.target.place(),
@@ -95,9 +124,17 @@ impl Driver {
     }
 
     /// Halts the service on each other server that this URL or the last election names, if it answers. Returns their greatest term.
-    async fn halt_originals(&self, here: &Findings) -> Result<i64> {
+    async fn halt_originals(&self, here: &Findings, needs_original: bool) -> Result<i64> {
         let target = &self.shared.target;
         let originals = servers::originals(target, here).await?;
+        if needs_original && !originals.has_last_election_of(here) {
+            let why = originals.unknown.iter().map(|it| format!(" ({it})"));
+            return Err(refusal(format_args!(
+                "the original cannot be reached{}, so nothing shows that this copy, of version {}, has all its writes. {GIVE_UP}",
+                why.collect::<String>(),
+                here.last.version
+            )));
+        }
         for host in originals.unknown {
             tracing::warn!("cannot tell whether the service also runs at {host}");
         }
@@ -106,8 +143,7 @@ impl Driver {
             let halted = target.in_time(self.halt_original(&connection, here)).await;
             passed = passed.max(halted.map_err(|error| {
                 refusal(format_args!(
-                    "the service also exists at {}, and cannot be halted there: {error}. To give that one up, shut its server down, or \
-                     run `ALTER ROLE ... NOLOGIN` there",
+                    "the service also exists at {}, and cannot be halted there: {error}. {GIVE_UP}",
                     there.host
                 ))
             })?);
@@ -144,7 +180,7 @@ impl Driver {
     }
 
     /// Commits the replica's state in a term of at least `term`.
-    fn replace_log(&self, here: &Findings, term: i64) -> Result {
+    fn replace_log(&self, here: &Findings, term: i64, is_unwitnessed: bool) -> Result {
         let shared = &self.shared;
         let id = random();
         let write = &mut |part: i64, data: Vec<u8>| {
@@ -174,7 +210,8 @@ impl Driver {
             row.stamp,
             row.version,
             row.total,
-            row.empty_data(shared.seal())?
+            row.empty_data(shared.seal())?,
+            is_unwitnessed
         );
         self.update_head(resume)?
             .pop()

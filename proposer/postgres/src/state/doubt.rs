@@ -79,10 +79,12 @@ impl Doubt {
 }
 
 fn with_advice(halt: &Halt) -> String {
-    let check = if halt.is_elsewhere() {
-        "If the URL is wrong, correct it. To go on here, run"
-    } else {
-        "Run"
+    let check = match halt {
+        Halt::Twins(..) => return halt.to_string(),
+        Halt::Copy(_) | Halt::OtherHost(..) => {
+            "If the URL is wrong, correct it. To go on here, run"
+        }
+        Halt::Loss(..) => "Run",
     };
     format!("{halt}. {check} the subcommand `resume`, which shows the choices")
 }
@@ -195,7 +197,7 @@ impl State {
         ControlFlow::Break(self.survey(now))
     }
 
-    /// The reads keep waiting, because this ends within a lease.
+    /// The reads keep waiting, because a survivor usually ends this at once.
     fn hold_for_survivors(&mut self, now: Instant, effects: &mut Effects) {
         self.health.read = None;
         self.health.hold = Some(AWAITS_SURVIVORS.to_owned());

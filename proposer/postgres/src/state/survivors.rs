@@ -1,4 +1,4 @@
-//! After a restart or a failover of the server, other instances may have writes that it lacks. They get a lease to repair or to halt the log.
+//! After a restart or a failover of the server, other instances may have writes that it lacks. They get time to repair or to halt the log.
 //!
 //! The times here only decide whether such writes end up in the log, or in a rescued state.
 
@@ -6,6 +6,9 @@ use std::time::{Duration, Instant};
 
 use crate::tables::findings::Findings;
 use crate::tables::listing::Listing;
+
+/// After a promotion, an instance without rows of its own waits this many leases. A pooler of a survivor may pause for three.
+const FRESH_LEASES: u32 = 6;
 
 pub(super) struct Survivors {
     lease: Duration,
@@ -20,6 +23,8 @@ struct Displaced {
     term: i64,
     /// Since when each read has shown it.
     since: Instant,
+    /// How long the others are awaited.
+    wait: Duration,
     /// Whether the server may have taken over from another one.
     may_be_standby: bool,
     /// Whether the server has all rows of each known instance.
@@ -59,7 +64,14 @@ impl Survivors {
                 server: found.server,
                 term: found.term,
                 since: now,
-                may_be_standby: found.is_signed && (found.has_streamed || is_fresh),
+                wait: self.lease
+                    * if is_fresh && found.is_promoted() {
+                        FRESH_LEASES
+                    } else {
+                        1
+                    },
+                may_be_standby: found.is_signed
+                    && (found.has_streamed || found.origin_refusal.is_some() || is_fresh),
                 have_all_reported: false,
             })
         });
@@ -84,7 +96,7 @@ impl Survivors {
             let is_recent = |(time, _): &(Instant, _)| displaced.since < *time + self.lease;
             let knows_all =
                 displaced.have_all_reported && self.known.as_ref().is_some_and(is_recent);
-            now < displaced.since + self.lease
+            now < displaced.since + displaced.wait
                 && (is_led_by_another || (displaced.may_be_standby && !knows_all))
         })
     }

@@ -1,6 +1,6 @@
 //! Adds the tables that a log of release 0.2.14, or a dump of one, lacks.
 
-use crate::connection::{Session, Target, statement};
+use crate::connection::{Connection, Session, Target, statement};
 use crate::error::Result;
 use crate::tables::row::incomplete;
 use crate::tables::sql;
@@ -37,6 +37,24 @@ pub(crate) async fn add_if_missing(target: &Target, session: &Session) -> Result
             );
             Err(error)
         }
-        _ => Ok(()),
+        Err(_) => Ok(()),
+        Ok(()) => {
+            if let Err(error) = target.in_time(hand_to_owner(&connection)).await {
+                tracing::warn!(
+                    "only this role can use the four tables that it has added; give them the owner of the others: {error}"
+                );
+            }
+            Ok(())
+        }
     }
+}
+
+async fn hand_to_owner(connection: &Connection) -> Result {
+    for row in connection
+        .send(statement!(sql::halt::OWN_ADDITIONS))
+        .await?
+    {
+        connection.run_verbatim(row.try_get("sql")?).await?;
+    }
+    Ok(())
 }

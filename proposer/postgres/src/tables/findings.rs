@@ -7,7 +7,7 @@ use proposer::LogPosition;
 use tokio_postgres::Row;
 
 use crate::connection::{Location, Statement, statement};
-use crate::error::Result;
+use crate::error::{Origin, Result};
 use crate::tables::row::{Cursor, incomplete};
 use crate::tables::sql;
 
@@ -45,6 +45,10 @@ pub(crate) struct Findings {
     /// Whether the server was a standby since its start.
     pub(crate) has_streamed: bool,
     pub(crate) has_recovery_target: bool,
+    /// Why the server does not tell those two facts, if it refuses to.
+    pub(crate) origin_refusal: Option<String>,
+    /// The host of another server that takes writes, and that nothing tells from this one.
+    pub(crate) twin: Option<String>,
     /// Whether logical replication still writes the head.
     pub(crate) is_subscribed: bool,
     pub(crate) uptime: Duration,
@@ -69,6 +73,8 @@ pub(crate) enum Halt {
     Copy(Location),
     /// The server may be a physical copy.
     OtherHost(String, Location),
+    /// The servers at these two hosts take writes, and no election has happened since one was a standby of the other.
+    Twins(String, String),
 }
 
 impl Findings {
@@ -114,8 +120,10 @@ impl Findings {
                 .transpose()?,
             is_in_place: row.try_get("is_in_place")?,
             is_signed: row.try_get("is_signed")?,
-            has_streamed: row.try_get("has_streamed")?,
-            has_recovery_target: row.try_get("has_target")?,
+            has_streamed: false,
+            has_recovery_target: false,
+            origin_refusal: None,
+            twin: None,
             is_subscribed: row.try_get("is_subscribed")?,
             uptime: Duration::from_millis(uptime.unwrap_or(0)),
             last: Cursor::of(row)?,
@@ -127,13 +135,32 @@ impl Findings {
         })
     }
 
-    /// Whether the tables are other ones than those of the last election. `pg_upgrade` changes the system, and keeps the signature.
+    /// Adds the answer to [`sql::halt::ORIGIN`]. A server that refuses it does not count as promoted.
+    pub(crate) fn add_origin(&mut self, answer: Result<Vec<Row>>) -> Result {
+        match answer {
+            Ok(rows) => {
+                let row = rows.first().ok_or_else(incomplete)?;
+                self.has_streamed = row.try_get("has_streamed")?;
+                self.has_recovery_target = row.try_get("has_target")?;
+            }
+            Err(error) if error.origin == Origin::Statement => {
+                self.origin_refusal = Some(error.what)
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Whether the tables are other ones than those of the last election. `pg_upgrade` changes the system, and keeps the signature. So does
+    /// `pg_createsubscriber`.
     pub(crate) fn is_copy(&self) -> bool {
         self.home
             .as_ref()
             .is_some_and(|Home { identity: home, .. }| {
                 let here = self.identity;
-                if home.system == here.system {
+                if self.is_subscribed {
+                    true
+                } else if home.system == here.system {
                     *home != here
                 } else {
                     home.table != here.table || !self.is_signed
@@ -149,6 +176,9 @@ impl Findings {
             _ if self.last.version < self.lost_version => {
                 Some(Halt::Loss(self.last.version, self.lost_version))
             }
+            _ if let Some(twin) = self.twin.as_ref().filter(|_| !self.is_in_place) => {
+                Some(Halt::Twins(self.host.clone(), twin.clone()))
+            }
             Some(home) if !(has_served || self.is_in_place || home.has_host(&self.host)) => {
                 Some(Halt::OtherHost(self.host.clone(), home.clone()))
             }
@@ -160,6 +190,19 @@ impl Findings {
     /// started from an old backup, which only its uptime shows.
     pub(crate) fn is_promoted(&self) -> bool {
         !self.is_in_place && self.has_streamed && self.is_signed && !self.has_recovery_target
+    }
+
+    /// Whether another server may as well have the service. More rows prove nothing, because an old primary has those, too.
+    pub(crate) fn is_twin_of(&self, other: &Self) -> bool {
+        let history = |it: &Self| {
+            (
+                it.service,
+                it.elected_term,
+                it.term,
+                it.is_in_place || it.is_copy(),
+            )
+        };
+        self.server != other.server && history(self) == history(other) && !history(self).3
     }
 
     /// Of several servers that take writes, the greatest one has the service. A halt or a repair has raised its term.
@@ -175,7 +218,7 @@ impl Findings {
 }
 
 impl Halt {
-    /// Whether the service has last run in another place.
+    /// Whether the service may belong in another place.
     pub(crate) const fn is_elsewhere(&self) -> bool {
         !matches!(self, Self::Loss(..))
     }
@@ -192,6 +235,11 @@ impl fmt::Display for Halt {
             Self::Copy(home) => write!(
                 f,
                 "these tables are a copy, a restored dump, or were left by a move: the service has last run in other tables, in {home}"
+            ),
+            Self::Twins(one, other) => write!(
+                f,
+                "the servers at {one} and {other} both take writes, and one may be an old primary. Stop the one that is not the primary now, \
+                 or remove it from the URL. The instances then go on by themselves"
             ),
             Self::OtherHost(host, home) => write!(
                 f,

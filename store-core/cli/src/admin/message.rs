@@ -132,6 +132,7 @@ mod tests {
             1,
         );
         assert_kept(include_str!("../../tests/fixtures/admin-1-place.jsonl"), 1);
+        assert_kept(include_str!("../../tests/fixtures/admin-1-repair.jsonl"), 0);
         assert_kept(include_str!("../../tests/fixtures/admin-1-epochs.jsonl"), 1);
         assert_kept(
             include_str!("../../tests/fixtures/admin-1-position-of.jsonl"),

@@ -48,6 +48,8 @@ struct Program {
 struct Log {
     bytes: u64,
     last_checkpoint: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    why_no_repair: Option<String>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,6 +138,7 @@ impl Status {
             log: log.map(|log| Log {
                 bytes: log.bytes,
                 last_checkpoint: log.last_checkpoint.map(seconds),
+                why_no_repair: log.why_no_repair,
             }),
             cluster: cluster.map(|stats| {
                 Cluster::of(&stats, instances.is_some(), |member| {
@@ -267,6 +270,12 @@ impl fmt::Display for Status {
                 "checkpoint",
                 age.unwrap_or_else(|| "none since the start".to_owned()),
             )?;
+            if let Some(why) = &log.why_no_repair {
+                line(
+                    "repair",
+                    format!("not available, so a failover that loses writes halts the log: {why}"),
+                )?;
+            }
         }
         if let Some(place) = &self.place {
             line("place", place.to_string())?;

@@ -94,6 +94,49 @@ fn an_operator_sees_both_states_and_chooses_one() {
 }
 
 #[test]
+fn a_copy_without_its_original_needs_a_further_flag_and_status_shows_a_refused_repair() {
+    let (site, Some(server)) = (Site::new(), PostgresServer::start("")) else {
+        return;
+    };
+    server.sql("create role jobs login password 'x'; create schema jobs authorization jobs");
+    server.sql("revoke execute on function pg_last_wal_receive_lsn() from public");
+    fs::write(site.path("password"), "x").unwrap();
+    let url = format!("postgres://jobs@127.0.0.1:{}/postgres", server.port());
+    let settings = settings(
+        &site,
+        &format!(
+            "--database-url {url} --database-schema jobs --database-password-file ./password --admin-socket ./socket"
+        ),
+    );
+    let command = |line: &str| command(&site, &settings, line);
+    init(&site, &settings, "").unwrap();
+    server.sql("update jobs.statehouse_home set table_oid = 1");
+    let open = settings.open::<Tables>().unwrap();
+    assert_has(
+        &run(&site.path("socket"), "status").unwrap(),
+        "repair       not available, so",
+    );
+
+    for text in [
+        command("resume").unwrap(),
+        command("resume --database").unwrap_err(),
+    ] {
+        assert_has(&text, "`--give-up`");
+        assert_has(&text, "`backup --allow-stale FILE`");
+    }
+    assert!(ResumeCommand::try_parse_from(["resume", "--give-up"]).is_err());
+    assert!(ResumeCommand::try_parse_from(["resume", "--rescued", "--database"]).is_err());
+    command("resume --database --give-up").unwrap();
+    wait_until(|| {
+        open.store()
+            .log_stats()
+            .unwrap()
+            .last_unwitnessed_epoch
+            .is_some()
+    });
+}
+
+#[test]
 fn another_log_has_no_halts() {
     let site = Site::new();
     let settings = settings(&site, "--data-dir ./data");

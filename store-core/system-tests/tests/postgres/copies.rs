@@ -8,7 +8,8 @@ use proposer_testing::PostgresServer;
 
 use crate::ledger::{Ledger, Written, try_write, write};
 use crate::support::{
-    PASSWORD, Site, assert_refused, await_halt, await_lead, hasty, latest, resume, site, until,
+    PASSWORD, Site, assert_refused, await_halt, await_lead, give_up, hasty, latest, resume, site,
+    until,
 };
 
 /// Returns another server with a dump of the site.
@@ -113,7 +114,7 @@ fn a_subscription_goes_on_beside_a_waiting_instance_and_must_end_before_the_move
     assert!(
         halted.originals.is_empty() && halted.unknown[0].contains("password authentication failed")
     );
-    resume(&database, Resume::Database);
+    give_up(&database, Resume::Database);
     assert_eq!(latest(&new), ["a"]);
 }
 
@@ -204,4 +205,69 @@ fn an_instance_adds_its_tables_to_a_restored_dump_of_the_previous_release() {
         site.number("select count(*) from statehouse_home where hosts is not null"),
         1
     );
+}
+
+/// Five of seven acknowledged writes were lost, although the old instances had them.
+#[test]
+fn the_advice_for_a_copy_without_its_original_keeps_all_writes() {
+    let dump = |site: &Site| restore_dump(site, "--inserts");
+    for copy_of in [dump, Site::promoted_standby] {
+        let site = site!(own_server);
+        let old = site.create();
+        write(&old, "a");
+        let copy = copy_of(&site);
+        write(&old, "b");
+        site.server.crash();
+        let database = site.database_at(&site.url_at(copy.port()));
+        assert!(probe::doubts(&database).unwrap().0.unwrap().lacks_original);
+        assert_refused(
+            Ledger::new(database.resume(Resume::Database)),
+            Settings,
+            "`backup --allow-stale FILE`",
+        );
+
+        let (saved, _) = old
+            .backup()
+            .allow_stale()
+            .to_writer(Vec::new())
+            .wait()
+            .unwrap();
+        give_up(&database, Resume::Database);
+        let new = Ledger::new(database.open()).unwrap();
+        await_lead(&new);
+        new.restore(&*saved).unwrap();
+        assert_eq!(latest(&new), ["a", "b"]);
+    }
+}
+
+#[test]
+fn a_drill_leaves_the_original_alone() {
+    let site = site!(own_server);
+    let original = site.create();
+    write(&original, "a");
+    let copy = site.recovered_copy();
+    let drill = Ledger::new(
+        site.database_at(&site.url_at(copy.port()))
+            .resume_giving_up(Resume::Database),
+    )
+    .unwrap();
+    write(&original, "b");
+    assert_eq!((latest(&drill).len(), latest(&original).len()), (1, 2));
+}
+
+#[test]
+fn added_tables_get_the_owner_of_the_others() {
+    let site = site!(own_server);
+    drop(site.create());
+    site.sql(
+        "drop table statehouse_home, statehouse_rescue, statehouse_rescue_part, statehouse_reader",
+    );
+    for role in ["one", "other"] {
+        site.server.sql(&format!(
+            "create role {role} login password '{PASSWORD}' in role {}",
+            site.name
+        ));
+        let url = site.url().replacen(&site.name, role, 1);
+        write(&Ledger::new(site.database_at(&url).open()).unwrap(), role);
+    }
 }

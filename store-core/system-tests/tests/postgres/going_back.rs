@@ -9,7 +9,7 @@ use statehouse::store::Position;
 
 use crate::ledger::{Ledger, texts, write};
 use crate::support::{
-    Site, await_halt, await_lead, await_rescue, hasty, latest, resume, site, until,
+    Site, await_halt, await_lead, await_rescue, give_up, hasty, latest, resume, site, until,
 };
 
 /// Writes what is going to be lost, in several terms. Returns its position and its greatest token.
@@ -67,7 +67,7 @@ fn an_old_dump_in_the_same_server_needs_one_command_and_begins_an_epoch_above_a_
         .run("psql", &["-Xq", "--set=ON_ERROR_STOP=1", &dump]);
     let store = site.open();
     await_halt(&store, "a restored dump");
-    resume(&site.database(), Resume::Database);
+    give_up(&site.database(), Resume::Database);
     assert_begins_anew(&store, lost, token);
 }
 

@@ -1,7 +1,8 @@
 //! A loss that no repair may undo: the instances rescue their state, and the log waits for one command.
 
 use std::sync::Arc;
-use std::{env, fs};
+use std::time::Duration;
+use std::{env, fs, thread};
 
 use proposer::DatabaseProblem::Settings;
 use proposer::{CompactionLimit, Version};
@@ -139,14 +140,28 @@ fn resume_waits_for_the_instance_with_the_newest_state() {
         (copy.sql(&is_listed) == "1").then_some(())
     });
     let database = database_at(&site, copy.port());
-    assert_refused(
-        Ledger::new(database.resume(Resume::Rescued)),
-        Settings,
-        "still rescuing",
+    let mut impatient = hasty();
+    impatient.timeout = Duration::from_secs(2);
+    thread::scope(|scope| {
+        for choice in [Resume::Rescued, Resume::Database] {
+            let log = database.clone().options(impatient.clone()).resume(choice);
+            scope.spawn(|| {
+                assert_refused(Ledger::new(log), Settings, "check constraint \"full_disk\"")
+            });
+        }
+    });
+    let rescue = probe::doubts(&database)
+        .unwrap()
+        .0
+        .unwrap()
+        .unfinished
+        .unwrap();
+    assert!(
+        rescue.contains(&format!("is still rescuing version {lost}")),
+        "{rescue}"
     );
 
     change("drop constraint full_disk");
-    await_rescue(&pod.store, lost);
     resume(&database, Resume::Rescued);
     assert_eq!(latest(&pod.store), ["kept", "lost"]);
 }
@@ -245,4 +260,26 @@ fn a_halted_log_with_the_additions_of_format_1_opens() {
     );
     resume(&database, Resume::Rescued);
     assert_eq!(latest(&store), ["kept", "rescued"]);
+}
+
+#[test]
+fn a_server_that_refuses_the_facts_for_the_repair_serves_and_halts_at_a_loss() {
+    let site = site!(own_server);
+    site.server
+        .sql("revoke execute on function pg_last_wal_receive_lsn() from public");
+    let pod = Pod::first(&site, hasty());
+    assert!(
+        pod.store
+            .log_stats()
+            .unwrap()
+            .why_no_repair
+            .unwrap()
+            .contains("permission denied")
+    );
+    let standby = site.promoted_standby();
+    let lost = write(&pod.store, "lost");
+    pod.move_to(&standby);
+    await_rescue(&pod.store, lost);
+    resume(&database_at(&site, standby.port()), Resume::Rescued);
+    assert_eq!(latest(&pod.store), ["kept", "lost"]);
 }

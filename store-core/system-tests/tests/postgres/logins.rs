@@ -178,6 +178,16 @@ fn the_settings_of_tls_mean_what_they_mean_to_libpq() {
         ("db.test", "sslmode=verify-full&sslrootcert=system", Some("UnknownIssuer")),
     ]);
 
+    let full = "sslmode=verify-full&sslrootcert=./root.crt";
+    let wrong = Some("not valid for name");
+    serve(&site, &signed("project:instance", &["192.0.2.1"]), &key, "scram-sha-256");
+    check(&site, &[("project%3Ainstance", full, None), ("192.0.2.1", full, None), ("192.0.2.2", full, wrong), ("db.test", full, wrong)]);
+    serve(&site, &signed("192.0.2.1", &["dot.test.", "*.test", "192.0.2.2."]), &key, "scram-sha-256");
+    check(&site, &[
+        ("dot.test.", full, None), ("DB.test", full, None), ("192.0.2.1", full, None),
+        ("db.test.", full, wrong), ("a.db.test", full, wrong), ("test", full, wrong), ("192.0.2.2", full, wrong),
+    ]);
+
     // This is the certificate of PostgreSQL's manual: its own root, with only a common name.
     serve(&site, &parameters("*.db.test", &[], true).self_signed(&key).unwrap().pem(), &key, "cert");
     site.server.write("client.crt", &signed(&site.name, &[]));

@@ -2,11 +2,13 @@
 
 use std::thread;
 
+use proposer::DatabaseProblem::Settings;
+use proposer_postgres::Resume;
 use proposer_testing::Flow;
 
 use crate::ledger::{Ledger, Written, texts, try_write, write};
 use crate::pod::Pod;
-use crate::support::{STANDBYS, await_problem, calm, hasty, latest, site, until};
+use crate::support::{STANDBYS, assert_refused, await_problem, calm, hasty, latest, site, until};
 
 #[test]
 fn idle_instances_answer_no_stale_read_on_a_primary_that_cannot_commit() {
@@ -92,4 +94,29 @@ fn an_old_primary_that_boots_again_gets_no_leader() {
     await_problem(&first, "the log is halted");
     proxy.set(Flow::Open);
     assert_eq!(latest(&first), ["new"]);
+}
+
+/// The service started on the old primary, which its administrator would rewind.
+#[test]
+fn two_primaries_that_nothing_tells_apart_halt_the_log_until_one_stops() {
+    let site = site!(own_server);
+    let standby = site.server.standby("next");
+    let database = site
+        .database_at(&site.url_of([site.server.port(), standby.port()]))
+        .options(hasty());
+    write(&Ledger::new(database.create()).unwrap(), "a");
+    site.server.run("pg_ctl", &["stop"]);
+    standby.promote();
+    site.server.resume();
+
+    let store = Ledger::new(database.open()).unwrap();
+    await_problem(&store, "both take writes");
+    assert!(store.view_latest().wait().is_err());
+    assert_refused(
+        Ledger::new(database.resume_giving_up(Resume::Database)),
+        Settings,
+        "Stop the one that is not the primary",
+    );
+    site.server.run("pg_ctl", &["stop"]);
+    assert_eq!(latest(&store), ["a"]);
 }

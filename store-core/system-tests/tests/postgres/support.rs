@@ -235,3 +235,18 @@ pub(crate) fn assert_refused(
     assert!(shown.contains(text) && !shown.contains(PASSWORD), "{error}");
     assert_matches!(error, StartError::Database { problem, .. } if problem == expected);
 }
+
+/// Resumes the log without its original, which the epoch must then show.
+#[track_caller]
+pub(crate) fn give_up(database: &Database, choice: Resume) {
+    assert_refused(
+        Ledger::new(database.resume(choice)),
+        DatabaseProblem::Settings,
+        "`--give-up`",
+    );
+    let store = Ledger::new(database.resume_giving_up(choice)).unwrap();
+    until("the mark", || {
+        store.log_stats().unwrap().last_unwitnessed_epoch
+    });
+    store.close();
+}

@@ -193,3 +193,15 @@ fn a_fresh_instance_waits_a_lease_and_cannot_vouch_for_the_log() {
         }
     ));
 }
+
+/// It led after a lease, while the pooler of the last leader still paused for 15 s.
+#[test]
+fn after_a_promotion_a_fresh_instance_waits_six_leases() {
+    let mut script = Script::new(&PostgresOptions::default());
+    script.head = (5, 0);
+    script.standby_rows = Some(0);
+    script.state.end_start();
+    script.poll_for(30);
+    script.pass(1);
+    assert!(matches!(script.run(), Action::Elect { .. }));
+}

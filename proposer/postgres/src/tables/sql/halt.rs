@@ -14,6 +14,13 @@ pub(crate) const ADD_TABLES: &str = "create table @.statehouse_home (
     create table @.statehouse_reader (instance int8 primary key);
     alter table @.statehouse_rescue_part alter data set storage external";
 
+/// Returns the statements that give those tables the owner of the head, so that each member of that role can use them.
+pub(crate) const OWN_ADDITIONS: &str = "select format('alter table %s owner to %s', added.oid::regclass, head.relowner::regrole) as sql
+    from pg_class head, pg_class added
+    where head.oid = (select tableoid from @.statehouse_head) and added.relnamespace = head.relnamespace
+        and added.relname in ('statehouse_home', 'statehouse_rescue', 'statehouse_rescue_part', 'statehouse_reader')
+        and added.relowner <> head.relowner";
+
 /// `$1` and `$2` are the epoch and the version of the instance's state.
 pub(crate) const INSPECT: &str = concat!(
     "select head.term, head.service, ",
@@ -21,9 +28,6 @@ pub(crate) const INSPECT: &str = concat!(
     " as server, ",
     in_place!(),
     " as is_in_place, coalesce(head.written_by = head.xmin, false) as is_signed,
-        pg_last_wal_receive_lsn() is not null as has_streamed,
-        concat(current_setting('recovery_target'), current_setting('recovery_target_time'), current_setting('recovery_target_lsn'),
-            current_setting('recovery_target_xid'), current_setting('recovery_target_name')) <> '' as has_target,
         exists (select from pg_subscription_rel join pg_subscription on pg_subscription.oid = srsubid
             where srrelid = head.tableoid and subenabled) as is_subscribed,
         (extract(epoch from now() - pg_postmaster_start_time()) * 1000)::int8 as uptime_ms,
@@ -42,6 +46,11 @@ pub(crate) const INSPECT: &str = concat!(
     left join @.statehouse_home home on home.elected_at = head.elected_at
     left join @.statehouse_home mark on mark.halted_after = head.elected_at"
 );
+
+/// The facts that only the repair needs. Some providers refuse them.
+pub(crate) const ORIGIN: &str = "select pg_last_wal_receive_lsn() is not null as has_streamed,
+    concat(current_setting('recovery_target'), current_setting('recovery_target_time'), current_setting('recovery_target_lsn'),
+        current_setting('recovery_target_xid'), current_setting('recovery_target_name')) <> '' as has_target";
 
 /// Deposes the leader of the term `$3`, and halts the log until it reaches the version `$4`, which the instance `$5` has.
 pub(crate) const HALT: &str = concat!(
@@ -78,6 +87,17 @@ pub(crate) const PUBLISH_RESCUE: &str = concat!(
     select from own"
 );
 
+/// Leaves the error `$2` of a rescue of the instance `$1` in the mail. No instance has the ID 0, so only `resume` reads it.
+pub(crate) const REPORT_RESCUE_ERROR: &str = concat!(
+    "with earlier as (delete from @.statehouse_mail where recipient = 0 and sender = $1)
+    insert into @.statehouse_mail select 0, now(), $1, 0, 0, 0, $2 where ",
+    no_flush!()
+);
+
+/// Finds the instance that has halted the log, and the last error of its rescue.
+pub(crate) const HOLDER: &str = "select name, data as error
+    from @.statehouse_home join @.statehouse_instance on id = lost_instance left join @.statehouse_mail on recipient = 0 and sender = id";
+
 pub(crate) const RESCUED: &str =
     "select distinct on (version) id, epoch, version, name, saved_at, parts
     from @.statehouse_rescue where parts is not null order by version";
@@ -94,6 +114,7 @@ pub(crate) const MOVE_AWAY: &str = "insert into @.statehouse_home (elected_at, t
         hosts = $1, database_name = $2, schema_name = $3";
 
 /// Ends a halt with a term without a leader. The checkpoint `$6` and its row replace the whole log, so each instance loads it.
+/// `$14` says that writes may be lost.
 pub(crate) const RESUME: &str = concat!(
     "with won as (update @.statehouse_head head
         set leader = 0, needs_epoch = false, checkpoint = $6, checkpoint_parts = $7, checkpoint_bytes = $8, checkpoint_seq = $9,
@@ -108,6 +129,6 @@ pub(crate) const RESUME: &str = concat!(
     " returning term, elected_at, head.tableoid as table_oid),
     removed as (delete from @.statehouse_log where exists (select from won)),
     added as (insert into @.statehouse_log select $9, $10, $11, $12, 0, true, $13 from won), recorded as (",
-    record_home!("false"),
+    record_home!("$14"),
     ") select from won"
 );

@@ -20,7 +20,7 @@ pub(super) struct Shown {
 impl Shown {
     fn fields(&self) -> Fields<'_> {
         let mut fields: Fields<'_> = serde_json::from_str(&self.json).unwrap_or_default();
-        // That field may have any name. Its members are short, unlike those of a field that only begins like it.
+        // That field may have any name. A long one is not parsed to find out.
         let own = serde_json::to_value(self.meta).ok();
         fields.retain(|_, it| it.get().len() > 1_000 || serde_json::from_str(it.get()).ok() != own);
         fields

@@ -72,7 +72,7 @@ pub fn exported_builds<S: Schema>(state: &Snapshot<S>, kept_fields: &[String]) -
     let program = Program::new(S::def(), kept_fields.to_vec(), false);
     let builds = match tables.builds.clone() {
         None if !tables.needs_list() => return None,
-        Some(builds) if builds.writer == program.build() => Builds::clone(&builds),
+        Some(builds) if program.is_writer_of(&builds) => Builds::clone(&builds),
         // This build misreads the state, so no build has accepted what the export has.
         Some(builds) if program.admit(&mut tables, Occasion::Start).is_err() => Builds {
             order: Vec::new(),

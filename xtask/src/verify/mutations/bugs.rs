@@ -508,7 +508,7 @@ pub(super) const STORE_BUGS: &[Edit] = &[
         what: "the writer keeps the object that it was given",
         file: "store-core/src/schema/read_back.rs",
         original: "settle(object, bytes, found)?;",
-        replacement: "if BUG { settle(&mut object.clone(), bytes, found)?; } else { settle(object, bytes, found)?; }",
+        replacement: "if BUG { settle(&mut object.clone(), bytes, found)? } else { settle(object, bytes, found)? };",
     },
     Edit {
         what: "a prepared update replaces an object that has changed meanwhile",

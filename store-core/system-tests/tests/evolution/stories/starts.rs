@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Store, StoreOptions, Stowed, schema};
 
 use super::{assert_refused, compact, dir, open};
+use crate::release::data;
 
 static OFFSET: AtomicU32 = AtomicU32::new(0);
 
@@ -82,8 +83,8 @@ release!(stowed_two_cpus { spec: Stowed<HighLimits> });
 
 #[test]
 fn the_default_of_a_canary_counts_once_that_is_no_canary_and_before_any_other() {
-    for is_confirmed in [true, false] {
-        let dir = dir();
+    for confirmation in ["a start", "an export", "none"] {
+        let (dir, files) = (dir(), dir());
         create!(
             dir,
             stowed_bare {
@@ -96,7 +97,20 @@ fn the_default_of_a_canary_counts_once_that_is_no_canary_and_before_any_other() 
             ..StoreOptions::default()
         };
         drop(Store::<stowed_limited::Tables>::with_options(journal, canary).unwrap());
-        if is_confirmed {
+        if confirmation == "an export" {
+            let [source, export, backup] = [
+                dir.path().into(),
+                files.path().join("export"),
+                files.path().join("backup"),
+            ]
+            .map(|it| it.display().to_string());
+            data::<stowed_limited::Tables>(&["export", &source, "--output", &export]).unwrap();
+            data::<stowed_limited::Tables>(&["import", &export, &backup]).unwrap();
+            assert_refused(
+                data::<stowed_two_cpus::Tables>(&["check", &backup]),
+                "its default has changed",
+            );
+        } else if confirmation == "a start" {
             read!(dir, stowed_limited).unwrap();
             assert_refused(read!(dir, stowed_two_cpus), "its default has changed");
         } else {

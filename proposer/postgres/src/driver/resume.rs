@@ -56,7 +56,10 @@ impl Driver {
             if unfinished.is_none() || deadline <= Instant::now() {
                 return Ok((here, rescued, unfinished));
             }
-            self.wait_for(async { Ok(sleep(POLL).await) })?;
+            self.wait_for(async {
+                sleep(POLL).await;
+                Ok(())
+            })?;
         }
     }
 

@@ -144,7 +144,7 @@ impl Findings {
                 self.has_recovery_target = row.try_get("has_target")?;
             }
             Err(error) if error.origin == Origin::Statement => {
-                self.origin_refusal = Some(error.what)
+                self.origin_refusal = Some(error.what);
             }
             Err(error) => return Err(error),
         }

@@ -146,7 +146,7 @@ fn resume_waits_for_the_instance_with_the_newest_state() {
         for choice in [Resume::Rescued, Resume::Database] {
             let log = database.clone().options(impatient.clone()).resume(choice);
             scope.spawn(|| {
-                assert_refused(Ledger::new(log), Settings, "check constraint \"full_disk\"")
+                assert_refused(Ledger::new(log), Settings, "check constraint \"full_disk\"");
             });
         }
     });

@@ -10,7 +10,14 @@ pub use crate::commit::sweep::Sweep;
 pub use crate::commit::trace::COMMITS;
 pub use crate::saved::progress::Progress;
 pub use crate::schema::logged::payload;
-pub use crate::view::no_state::catch_no_state;
+
+/// Runs the work for one request, and leaves it at its first query on a member without a state.
+///
+/// # Errors
+/// After such a query.
+pub fn catch_no_state<T>(work: impl FnOnce() -> T) -> Result<T, crate::NoState> {
+    crate::view::no_state::catch(work).ok_or(crate::NoState)
+}
 
 /// Returns another handle of a store, for the schema that lists one of its tables: `S`, or a base of it.
 #[must_use]

@@ -5,8 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use proposer::{ClusterFuture, Handler};
 use store_core::{Schema, Store};
 
-use crate::executor::not_known;
-use crate::message::Request;
+use crate::message::{Answer, Request};
+
+/// The answer to a command that this release cannot decode. Clients see it, so it leaves out the error of the decoder.
+const NOT_KNOWN: &str = "the leader runs another release of the server, which does not know this command, or one of its \
+    fields; try again after the upgrade";
 
 /// The name of a command's type, and the executor of one `Commands`.
 type Entry = (&'static str, Weak<dyn Handler>);
@@ -66,4 +69,13 @@ impl Handler for Dispatcher {
             )),
         }
     }
+}
+
+/// Returns the answer to a command that this member cannot take.
+pub(crate) fn not_known(cause: &str) -> Answer {
+    tracing::warn!(
+        cause,
+        "cannot decode a command; install the same release on all members"
+    );
+    Answer::Unavailable(NOT_KNOWN.to_owned())
 }

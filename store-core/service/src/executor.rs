@@ -16,7 +16,7 @@ use crate::command::CommandOptions;
 use crate::command_name::name_of;
 use crate::command_thread::CommandThread;
 use crate::context::{CommandContext, ContextCommand};
-use crate::dispatcher::Dispatcher;
+use crate::dispatcher::{Dispatcher, not_known};
 use crate::evicted::{Evicted, Id};
 use crate::failure::{caught, text};
 use crate::fingerprint::{Fingerprint, Fingerprints, is_repeated_by};
@@ -24,10 +24,6 @@ use crate::message::{Answer, Decision, Excess, Outcome, Request, decode_value};
 use crate::receipt::Receipt;
 use crate::request_id::RequestId;
 use crate::result::encode_result;
-
-/// The answer to a command that this release cannot decode. Clients see it, so it leaves out the error of the decoder.
-const NOT_KNOWN: &str = "the leader runs another release of the server, which does not know this command, or one of its \
-    fields; try again after the upgrade";
 
 /// The member that has made a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -223,14 +219,6 @@ where
         let stopped = |_| Answer::Unknown("the leader is stopping".to_owned()).encode();
         Box::pin(async move { task.await.unwrap_or_else(stopped) })
     }
-}
-
-pub(crate) fn not_known(cause: &str) -> Answer {
-    tracing::warn!(
-        cause,
-        "cannot decode a command; install the same release on all members"
-    );
-    Answer::Unavailable(NOT_KNOWN.to_owned())
 }
 
 fn apply<C: ContextCommand>(

@@ -3,29 +3,27 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
-use crate::store::read::NoState;
+/// The payload with which a query unwinds.
+struct Left;
 
 thread_local! {
     static IS_CAUGHT: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `work`, and leaves it at a query that would panic for the lack of a state. It unwinds without the panic hook.
-///
-/// # Errors
-/// After such a query.
-pub fn catch_no_state<T>(work: impl FnOnce() -> T) -> Result<T, NoState> {
+/// Runs `work`, and returns `None` at a query that would panic for the lack of a state. It unwinds without the panic hook.
+pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Option<T> {
     let outer = IS_CAUGHT.replace(true);
     let result = catch_unwind(AssertUnwindSafe(work));
     IS_CAUGHT.set(outer);
-    result.map_err(|cause| match cause.downcast::<NoState>() {
-        Ok(no_state) => *no_state,
-        Err(panic) => resume_unwind(panic),
-    })
+    match result {
+        Err(panic) if !panic.is::<Left>() => resume_unwind(panic),
+        result => result.ok(),
+    }
 }
 
 /// Returns only if no caller catches the lack of a state.
 pub(super) fn leave_if_caught() {
     if IS_CAUGHT.get() {
-        resume_unwind(Box::new(NoState));
+        resume_unwind(Box::new(Left));
     }
 }

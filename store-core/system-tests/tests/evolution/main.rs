@@ -5,6 +5,7 @@
 //! The members run in real time, so a seed fixes only the operator's steps.
 #![cfg(unix)]
 
+mod canary;
 mod facts;
 mod families;
 mod history;

@@ -112,11 +112,15 @@ fn applying_a_file_again_changes_nothing() {
         first.err
     );
 
+    // The manager may write the other objects at any time, as when it begins the update.
     let listed = || {
+        let spec_version = terminal.json("service inspect web")["specVersion"].clone();
+        assert!(spec_version.is_object(), "{spec_version}");
         [
-            "network", "secret", "config", "volume", "service", "cluster",
+            spec_version,
+            terminal.json("secret ls"),
+            terminal.json("config ls"),
         ]
-        .map(|noun| terminal.json(&format!("{noun} ls")))
     };
     // The file does not have the counter of forced updates. Resetting it would replace all tasks.
     terminal.ok("service update -d --force web");

@@ -34,6 +34,7 @@ mod networks;
 mod package;
 mod page;
 mod platforms;
+mod released;
 mod repeat;
 mod sanitizers;
 mod upgrade;
@@ -129,7 +130,7 @@ pub(crate) enum What {
         rounds: u32,
     },
     /// Kill, freeze and cut off three instances of the log in `PostgreSQL`, and crash, stall and replace their server, while clients send
-    /// commands and read. Needs the programs of `PostgreSQL`, and takes those on the `PATH` first.
+    /// commands and read. Half of the time goes to rolling upgrades from the last release, which it builds once. Needs the programs of `PostgreSQL`, and takes those on the `PATH` first.
     Postgres {
         /// The time for all seeds, after their build. One takes about two minutes.
         #[arg(long, value_name = "N", default_value_t = 20)]
@@ -209,6 +210,7 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
                 checks::postgres_cases()?,
                 checks::postgres_limits()?,
                 checks::postgres()?,
+                checks::postgres_upgrade()?,
             ];
             gate(checks, *minutes, seed.unwrap_or_else(random_seed))
         }

@@ -150,6 +150,9 @@ impl Driver {
             shared.seal.get_or_init(|| seal);
             additions::add_if_missing(target, &self.session).await
         })?;
+        if preview.is_none() {
+            self.replica.begin_catch_up();
+        }
         match preview.flatten() {
             Some(version) => self.load_rescued(version)?,
             None => self.catch_up()?,
@@ -161,6 +164,8 @@ impl Driver {
         if let Some((choice, gives_up)) = resume {
             self.resume(choice, gives_up)?;
             self.run_until_idle()?;
+        } else {
+            self.end_catch_up()?;
         }
         self.is_starting = false;
         *lock(&shared.history) = tail(self.replica.log_position());
@@ -188,6 +193,11 @@ impl Driver {
             }
         }
         self.run_until_idle()?.map(drop).ok_or_else(Error::stopped)
+    }
+
+    /// Lets the replica refuse its state, before this instance changes the log.
+    fn end_catch_up(&self) -> Result {
+        self.replica.end_catch_up().map_err(Error::refused_state)
     }
 
     /// Does the work after a sleep until `slept_until`. Returns the time of the next work, or `None` after the end.

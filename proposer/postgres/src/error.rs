@@ -33,6 +33,8 @@ pub(crate) enum Origin {
     Refusal,
     Timeout,
     ReadOnly,
+    /// The replica has refused the state with which it was to start.
+    Replica,
     /// The network, or this process.
     Other,
 }
@@ -54,6 +56,13 @@ impl Error {
 
     pub(crate) fn unavailable(what: impl Into<String>) -> Self {
         Self::new(DatabaseProblem::Unavailable, what)
+    }
+
+    pub(crate) fn refused_state(what: String) -> Self {
+        Self {
+            origin: Origin::Replica,
+            ..Self::incompatible(what)
+        }
     }
 
     pub(crate) fn incompatible(what: impl Into<String>) -> Self {

@@ -15,7 +15,7 @@ use proposer::{
 
 use crate::connection::Target;
 use crate::driver::{self, Plan, Seat, caller};
-use crate::error::Error;
+use crate::error::{Error, Origin};
 use crate::history;
 use crate::options::POLL;
 use crate::shared::{Shared, lock};
@@ -31,11 +31,14 @@ pub(crate) struct Instance {
     seat: Arc<Seat>,
 }
 
-pub(crate) fn start_error(place: String, Error { problem, what, .. }: Error) -> StartError {
-    StartError::Database {
-        place,
-        problem,
-        what,
+pub(crate) fn start_error(place: String, error: Error) -> StartError {
+    match error.origin {
+        Origin::Replica => StartError::Refused(error.what),
+        _ => StartError::Database {
+            place,
+            problem: error.problem,
+            what: error.what,
+        },
     }
 }
 

@@ -13,7 +13,7 @@
 //! | cluster | the simulations of Raft members whose machines, disks and networks fail | 6 |
 //! | schema histories | members that upgrade and go back | 1 |
 //! | commands | three processes that are killed and partitioned while clients send commands | 1 |
-//! | postgres | three instances that are killed, frozen and cut off, while their server crashes, stalls and fails over. After each fault, each instance must take commands and show no problem. Each acknowledged write that a survivor holds must stay in the log or in a rescued state, and only a recovery may halt the log. Half of the seeds use pgbouncer. `verify postgres` runs it alone, with the tests of single faults and a restore of 1 GB | 2 |
+//! | postgres | three instances that are killed, frozen and cut off, while their server crashes, stalls and fails over. After each fault, each instance must take commands and show no problem. Each acknowledged write that a survivor holds must stay in the log or in a rescued state, unless an operator who follows each message gives it up. Only a recovery or a copy may halt the log. Half of the seeds use pgbouncer. `verify postgres` runs it alone, with a rolling upgrade from the last release, the tests of single faults and a restore of 1 GB | 2 |
 //! | clients | commands and mirrors behind proxies that cut, delay and swallow bytes, on three members and on two instances | 1 |
 //! | managers | three real managers that are killed and paused; with root and `ip`, they are also partitioned | 3 |
 //! | control loops | more seeds of the simulations that `cargo test` runs only briefly | |
@@ -34,7 +34,7 @@ use std::ops::Range;
 
 use anyhow::Result;
 
-use super::loom;
+use super::{loom, released};
 use crate::command_line::CommandLine;
 use crate::seeded;
 use crate::test::{ENGINE, STORE_CORE};
@@ -266,6 +266,14 @@ pub(super) fn commands() -> Result<Check> {
 pub(super) fn postgres() -> Result<Check> {
     let command = tests(DEBUG, "--test postgres", &format!("{FAULTS}::"))?;
     Ok(Check::new("postgres", Unit::Seed, 2, [command]))
+}
+
+pub(super) fn postgres_upgrade() -> Result<Check> {
+    let program = released::postgres_tests()?.display().to_string();
+    Ok(Check {
+        name: "postgres upgrade",
+        ..postgres()?.env("PREVIOUS_INSTANCE", &program)
+    })
 }
 
 fn clients() -> Result<Check> {

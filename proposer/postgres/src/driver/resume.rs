@@ -22,11 +22,12 @@ use crate::tables::sql;
 
 const CHANGED: &str = "the log has changed meanwhile; repeat the command";
 const NOT_HALTED: &str = "it is not halted. To go back to a rescued state, write it to a file with `rescued save`, and `restore` that";
-const UNFINISHED: &str = "Repeat the command once its `status` says that it has. If it cannot, run `backup --allow-stale FILE` beside it, repeat \
-    the command with `--give-up`, restart that instance, and `restore` the file if you want its writes";
-const GIVE_UP: &str = "To go on without the original, first run `backup --allow-stale FILE` beside the instance of the old URL whose `status` \
-    shows the greatest version, if any still runs. Then stop those instances, repeat the command with `--give-up`, and `restore` the file if \
-    you want its writes";
+const UNFINISHED: &str = "Repeat the command once its `status` says that it has. If it cannot, pause the clients, and run \
+    `backup --allow-stale FILE` beside it. Then run `resume --database --give-up`, restart the instances, and `restore` the file if you want \
+    its writes, before the clients go on";
+const GIVE_UP: &str = "To go on without the original, pause the clients, and run `backup --allow-stale FILE` beside the instance of the old URL \
+    whose `status` shows the greatest version, if any still runs. Then stop those instances, repeat the command with `--give-up`, and \
+    `restore` the file if you want its writes, before the clients go on";
 
 /// A rescue gets this many timeouts.
 const RESCUE_TIMEOUTS: u32 = 3;
@@ -97,6 +98,7 @@ impl Driver {
             }
             newest.load(&self.shared, &*self.replica)?;
         }
+        self.end_catch_up()?;
         // The instances that have rescued a state have shown how far the original went.
         let needs_original = halt.is_elsewhere() && choice == Resume::Database;
         let passed = if gives_up {

@@ -12,21 +12,6 @@ use crate::support::{
     until,
 };
 
-/// Returns another server with a dump of the site.
-fn restore_dump(site: &Site, part: &str) -> PostgresServer {
-    let other = PostgresServer::start("").unwrap();
-    other.sql(&format!(
-        "create role {} login password '{PASSWORD}'",
-        site.name
-    ));
-    other.write(
-        "dump.sql",
-        &site.server.run("pg_dump", &[part, "--schema", &site.name]),
-    );
-    other.run("psql", &["-Xq", "--set=ON_ERROR_STOP=1", "--file=dump.sql"]);
-    other
-}
-
 fn content(site: &Site, server: &PostgresServer) -> Vec<String> {
     let dump = server.run("pg_dump", &["--data-only", "--schema", &site.name]);
     // Newer servers put a random key into each dump.
@@ -38,7 +23,7 @@ fn content(site: &Site, server: &PostgresServer) -> Vec<String> {
 
 #[test]
 fn a_rollout_to_a_copy_stalls_and_a_move_needs_one_command() {
-    let dump = |site: &Site| restore_dump(site, "--inserts");
+    let dump = |site: &Site| site.restored_dump("--inserts");
     for copy_of in [dump, Site::promoted_standby] {
         let site = site!(own_server);
         let old = site.create();
@@ -82,7 +67,7 @@ fn a_subscription_goes_on_beside_a_waiting_instance_and_must_end_before_the_move
     };
     let site = Site::on(Arc::new(server));
     let old = site.create();
-    let copy = restore_dump(&site, "--schema-only");
+    let copy = site.restored_dump("--schema-only");
     site.sql("create publication everything for all tables");
     let (dir, port) = (site.server.dir().display(), site.server.port());
     copy.sql(&format!("create subscription everything connection 'host={dir} port={port} user=postgres' publication everything"));
@@ -116,6 +101,27 @@ fn a_subscription_goes_on_beside_a_waiting_instance_and_must_end_before_the_move
     );
     give_up(&database, Resume::Database);
     assert_eq!(latest(&new), ["a"]);
+}
+
+/// `pg_createsubscriber` keeps the head's table and its signature. The service moved to such a server while its primary restarted.
+#[test]
+fn a_standby_that_has_become_a_subscriber_is_a_copy() {
+    let Some(server) = PostgresServer::start("wal_level = logical") else {
+        return;
+    };
+    let site = Site::on(Arc::new(server));
+    write(&site.create(), "a");
+    site.sql("create publication everything for all tables");
+    let copy = site.promoted_standby();
+    site.add_host(&copy, copy.port());
+    let database = site.database_at(&site.url_at(copy.port()));
+    assert!(probe::doubts(&database).unwrap().0.is_none());
+
+    let (dir, port) = (site.server.dir().display(), site.server.port());
+    copy.sql(&format!(
+        "create subscription everything connection 'host={dir} port={port} user=postgres' publication everything with (copy_data = false)"
+    ));
+    await_halt(&Ledger::new(database.open()).unwrap(), "a copy");
 }
 
 /// Such a copy keeps the head in place.
@@ -210,7 +216,7 @@ fn an_instance_adds_its_tables_to_a_restored_dump_of_the_previous_release() {
 /// Five of seven acknowledged writes were lost, although the old instances had them.
 #[test]
 fn the_advice_for_a_copy_without_its_original_keeps_all_writes() {
-    let dump = |site: &Site| restore_dump(site, "--inserts");
+    let dump = |site: &Site| site.restored_dump("--inserts");
     for copy_of in [dump, Site::promoted_standby] {
         let site = site!(own_server);
         let old = site.create();

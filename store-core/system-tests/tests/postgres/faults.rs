@@ -3,14 +3,16 @@
 //! A seed chooses the order of the faults, their victims and their lengths. The timing of the processes differs in each run. Of eight
 //! seeds, two have the repair off, two have a pooler that the URL declares, and two have one that it does not.
 //!
-//! If `PREVIOUS_INSTANCE` names this test program of the previous release, one of the processes runs that. No fault then
-//! takes only that process away, because the others would begin the list of builds, which locks it out.
+//! If `PREVIOUS_INSTANCE` names this test program of the previous release, the processes begin with that, and are upgraded one at a time
+//! between the faults.
 
 mod history;
 mod instance;
 mod machine;
+mod operator;
 mod world;
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::{env, thread};
 
@@ -18,7 +20,7 @@ use proposer::testing::{Random, for_each_seed, report_progress};
 
 use self::history::History;
 use self::machine::Machine;
-use self::world::{ACCIDENTS, Fault, LOSSES, OPERATIONS, World, pooler_of};
+use self::world::{ACCIDENTS, Fault, LOSSES, OPERATIONS, REFUSALS, World, pooler_of};
 use crate::support::{Site, until};
 
 const COMMAND: &str = "cargo test --workspace --test postgres faults::";
@@ -59,6 +61,21 @@ fn share_one_name(site: &Site, machines: &[Machine]) {
     ));
 }
 
+/// Adds the [`REFUSALS`]. With an upgrade, they come last, and both releases run during the other faults.
+fn in_random_order(mut faults: Vec<Fault>, upgrades: bool, random: &mut Random) -> Vec<Fault> {
+    faults.extend(REFUSALS.iter().filter(|_| !upgrades));
+    for at in 1..faults.len() {
+        faults.swap(at, random.below(at + 1));
+    }
+    if upgrades {
+        faults.insert(faults.len() / 2, Fault::Upgrade(1));
+        faults.insert(0, Fault::Upgrade(0));
+        faults.push(Fault::Upgrade(2));
+        faults.extend(REFUSALS);
+    }
+    faults
+}
+
 fn run(site: Site, seed: u64) {
     let mut random = Random::new(seed);
     let is_encrypted = random.one_in(2);
@@ -71,32 +88,25 @@ fn run(site: Site, seed: u64) {
         pooler = Some(started);
     }
     let port = pooler.as_ref().map_or(site.server.port(), |it| it.port);
-    let mut previous = env::var_os("PREVIOUS_INSTANCE").map(Into::into);
+    let previous = env::var_os("PREVIOUS_INSTANCE").map(PathBuf::from);
     let repairs = seed % 4 != 3;
     let setup = instance::Setup {
         url: String::new(),
         schema: site.name.clone(),
         is_encrypted,
         repairs,
+        name: "operator".to_owned(),
+        socket: PathBuf::new(),
     };
     drop(crate::ledger::Ledger::new(setup.database_at(&site.url()).create()).unwrap());
-    let mut faults = [&ACCIDENTS[..], &OPERATIONS].concat();
-    // Release 0.2.14 exits after a loss, and ignores a halt.
-    if previous.is_none() {
-        faults.extend(LOSSES);
-        faults.extend([Fault::LaggingStandby; 3].iter().filter(|_| repairs));
-    } else {
-        faults.retain(|it| !matches!(it, Fault::ConnectionLimit));
-    }
+    let mut faults = [&ACCIDENTS[..], &OPERATIONS, &LOSSES].concat();
+    faults.extend([Fault::LaggingStandby; 3].iter().filter(|_| repairs));
     // A pooler keeps its connections to the server, and has its own messages for a refused one.
     faults.retain(|it| !(is_pooled && matches!(it, Fault::CutOver | Fault::ConnectionLimit)));
-    let machines = &[(); 3].map(|()| {
-        let machine = Machine::new(&site, setup.clone(), port, is_declared, previous.take());
-        if machine.previous.is_some() {
-            until("the previous release", || machine.problems());
-        }
-        machine
-    });
+    let faults = in_random_order(faults, previous.is_some(), &mut random);
+    let program = previous.unwrap_or_else(|| env::current_exe().unwrap());
+    let machines =
+        &[(); 3].map(|()| Machine::new(&site, setup.clone(), port, is_declared, program.clone()));
     share_one_name(&site, machines);
     let (history, has_ended) = (&History::default(), &AtomicBool::new(false));
     let mut world = World {
@@ -113,8 +123,7 @@ fn run(site: Site, seed: u64) {
             scope.spawn(move || history.run_client(name, machines, has_ended));
         }
         world.check_recovery();
-        while !faults.is_empty() {
-            let fault = faults.swap_remove(world.random.below(faults.len()));
+        for fault in faults {
             eprintln!("seed {seed}: {fault:?}");
             world.inject(fault);
             report_progress();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use proposer::AbortReason;
 use proposer::DatabaseProblem::Incompatible;
+use proposer_postgres::Resume;
 use statehouse::prelude::*;
 use statehouse::store::{StoreOptions, TransactionError};
 
@@ -37,12 +38,45 @@ mod next {
     schema! { pub(super) struct Tables { Line, Receipt } }
 }
 
+mod careless {
+    use serde::{Deserialize, Serialize};
+    use statehouse::prelude::*;
+
+    /// It has lost the field `text`, and does not declare that.
+    #[derive(Clone, Debug, Serialize, Deserialize, Object)]
+    pub(super) struct Line {
+        #[key]
+        pub(super) number: u64,
+        pub(super) meta: Meta,
+    }
+
+    schema! { pub(super) struct Tables { Line, Receipt } }
+}
+
 type Upgraded = Store<next::Tables>;
 
 fn grow(store: &Upgraded) {
     store
         .update(|tx| tx.modify::<next::Line>(&0, |line| line.len += 1))
         .unwrap();
+}
+
+#[test]
+fn a_build_that_refuses_the_stored_data_changes_nothing() {
+    let site = site!();
+    write(&site.create(), "abc");
+    let head = "select term, (select max(seq) from statehouse_log) from statehouse_head";
+    let before = site.sql(head);
+    let assert_unchanged = |log| {
+        assert_matches!(
+            Store::<careless::Tables>::new(log),
+            Err(StartError::Refused(_))
+        );
+        assert_eq!(site.sql(head), before);
+    };
+    assert_unchanged(site.database().open());
+    site.sql("update statehouse_home set table_oid = 1");
+    assert_unchanged(site.database().resume_giving_up(Resume::Database));
 }
 
 #[test]

@@ -96,6 +96,21 @@ impl Site {
         copy
     }
 
+    /// Returns another server with a dump of the site. `part` is an option of `pg_dump`.
+    pub(crate) fn restored_dump(&self, part: &str) -> PostgresServer {
+        let other = PostgresServer::start(SETTINGS).unwrap();
+        other.sql(&format!(
+            "create role {} login password '{PASSWORD}'",
+            self.name
+        ));
+        other.write(
+            "dump.sql",
+            &self.server.run("pg_dump", &[part, "--schema", &self.name]),
+        );
+        other.run("psql", &["-Xq", "--set=ON_ERROR_STOP=1", "--file=dump.sql"]);
+        other
+    }
+
     /// Starts a standby for which each commit waits.
     pub(crate) fn synchronous_standby(&self) -> PostgresServer {
         let standby = self.server.standby("next");

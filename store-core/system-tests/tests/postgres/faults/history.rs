@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 use std::thread;
 use std::time::Duration;
 
@@ -15,7 +15,11 @@ use super::machine::Machine;
 use crate::support::until;
 
 #[derive(Default)]
-pub(super) struct History(Mutex<Seen>);
+pub(super) struct History {
+    seen: Mutex<Seen>,
+    /// A client shares it during each request.
+    gate: RwLock<()>,
+}
 
 #[derive(Default)]
 struct Seen {
@@ -45,7 +49,17 @@ struct Floor {
 
 impl History {
     fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.0.lock().unwrap()
+        self.seen.lock().unwrap()
+    }
+
+    /// Waits for the requests that are under way. No client sends another one until the result is dropped.
+    pub(super) fn pause_clients(&self) -> impl Sized {
+        self.gate.write().unwrap()
+    }
+
+    fn unless_paused<T>(&self, request: impl FnOnce() -> T) -> T {
+        let _open = self.gate.read().unwrap_or_else(PoisonError::into_inner);
+        request()
     }
 
     pub(super) fn acknowledged(&self) -> usize {
@@ -108,7 +122,7 @@ impl History {
             text.extend(is_large.then_some(LARGE));
             let before = self.seen().floor;
             let reply = loop {
-                let reply = machine.ask(&Request::Append(text.clone()));
+                let reply = self.unless_paused(|| machine.ask(&Request::Append(text.clone())));
                 if reply.is_none() || count % 4 == 3 {
                     let Some(next) = machines.next() else { return };
                     machine = next;
@@ -120,7 +134,7 @@ impl History {
             };
             self.seen().add_line(before, text, &reply);
             let before = self.seen().floor;
-            if let Some(version) = machine.read() {
+            if let Some(version) = self.unless_paused(|| machine.read()) {
                 self.seen().add_read(before, version);
             }
         }

@@ -2,12 +2,14 @@
 
 use std::future::ready;
 use std::io;
+use std::path::PathBuf;
 use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
 use proposer::{CompactionLimit, Key};
-use proposer_postgres::Database;
+use proposer_postgres::{Database, PostgresOptions};
 use serde::{Deserialize, Serialize};
+use statehouse::cli::AdminSocket;
 use statehouse::prelude::*;
 use statehouse::service::{CommandOptions, while_leading};
 
@@ -25,20 +27,30 @@ pub(super) struct Setup {
     pub(super) schema: String,
     pub(super) is_encrypted: bool,
     pub(super) repairs: bool,
+    pub(super) name: String,
+    pub(super) socket: PathBuf,
 }
 
 impl Setup {
-    pub(super) fn database_at(&self, url: &str) -> Database {
+    pub(super) fn options(&self) -> PostgresOptions {
         let mut options = hasty();
+        options.name.clone_from(&self.name);
         options.compaction = CompactionLimit::Fixed(30_000);
         options.repair_window.take_if(|_| !self.repairs);
         // The last leader must reach the new server within a lease, on a busy machine, too.
         options.lease *= 3;
-        let database = Database::new(url, &self.schema).unwrap().options(options);
-        self.is_encrypted
-            .then(|| Key::from([1; 32]))
-            .into_iter()
-            .fold(database, Database::key)
+        options
+    }
+
+    pub(super) fn key(&self) -> Option<Key> {
+        self.is_encrypted.then(|| Key::from([1; 32]))
+    }
+
+    pub(super) fn database_at(&self, url: &str) -> Database {
+        let database = Database::new(url, &self.schema).unwrap();
+        let key = self.key();
+        key.into_iter()
+            .fold(database.options(self.options()), Database::key)
     }
 }
 
@@ -116,6 +128,7 @@ pub(super) fn run(setup: &Setup) {
         Ok(store) => STORE.get_or_init(|| store),
         Err(error) => return report(&Report::Failed(error.to_string())),
     };
+    let _admin = AdminSocket::new(store).listen(&setup.socket).unwrap();
     let _watch = store.watch(Watch::everything().filter(|_| {
         *IS_BLOCKED
             .1

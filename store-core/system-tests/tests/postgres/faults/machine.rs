@@ -5,16 +5,18 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex, mpsc};
+use std::thread;
 use std::time::Duration;
-use std::{env, thread};
 
 use proposer_testing::{Flow, Proxy};
 use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
 
 use super::instance::{Reply, Report, Request, SETUP, Setup};
 use crate::support::Site;
 
 const TEST: &str = "faults::commands_apply_once_and_reads_are_linearizable";
+const SOCKET: &str = "admin.sock";
 /// A client tries another instance after this time, although the first may still act.
 const CLIENT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
@@ -22,8 +24,10 @@ pub(super) struct Machine {
     pub(super) proxy: Proxy,
     /// The second host of its URL, which refuses connections unless a fault opens it.
     pub(super) spare: Proxy,
-    /// The test program of the previous release, if it runs that.
-    pub(super) previous: Option<PathBuf>,
+    pub(super) name: String,
+    /// The test program that its next start runs.
+    program: Mutex<PathBuf>,
+    dir: TempDir,
     setup: String,
     process: Mutex<Option<(Child, Arc<Mutex<Heard>>)>>,
 }
@@ -43,7 +47,7 @@ impl Machine {
         mut setup: Setup,
         port: u16,
         declares_pooler: bool,
-        previous: Option<PathBuf>,
+        program: PathBuf,
     ) -> Self {
         let proxy = Proxy::new(port, Duration::ZERO);
         let (spare, _) = site.proxied();
@@ -52,10 +56,15 @@ impl Machine {
             "{}?pgbouncer={declares_pooler}",
             site.url_of([proxy.port(), spare.port()])
         );
+        let dir = tempfile::tempdir().unwrap();
+        setup.name = format!("machine-{}-", proxy.port());
+        setup.socket = dir.path().join(SOCKET);
         let machine = Self {
             proxy,
             spare,
-            previous,
+            name: setup.name.clone(),
+            program: Mutex::new(program),
+            dir,
             setup: serde_json::to_string(&setup).unwrap(),
             process: Mutex::default(),
         };
@@ -63,13 +72,18 @@ impl Machine {
         machine
     }
 
+    pub(super) fn socket(&self) -> PathBuf {
+        self.dir.path().join(SOCKET)
+    }
+
+    /// Returns the program that this one replaces at the next start.
+    pub(super) fn install(&self, program: PathBuf) -> PathBuf {
+        std::mem::replace(&mut self.program.lock().unwrap(), program)
+    }
+
     pub(super) fn restart(&self) {
         self.stop(true);
-        let mut command = Command::new(
-            self.previous
-                .clone()
-                .unwrap_or_else(|| env::current_exe().unwrap()),
-        );
+        let mut command = Command::new(&*self.program.lock().unwrap());
         command
             .args(["--exact", TEST, "--nocapture"])
             .env(SETUP, &self.setup);

@@ -1,11 +1,11 @@
 //! The faults, and the rules for what follows them: one server, progress, truth, and no false alarm.
 //!
-//! Each acknowledged write that a surviving instance holds stays in the log or in a rescued state. Nobody resumes the log after any other
-//! fault than a recovery, so a needless halt ends the progress.
+//! Each acknowledged write that a surviving instance holds stays in the log or in a rescued state, unless the operator gives it up with the
+//! flag. The operator comes only after a recovery and after a move to a copy, so a needless halt ends the progress.
 
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
 
 use proposer::testing::Random;
 use proposer_postgres::{Database, Resume, probe};
@@ -16,7 +16,7 @@ use super::CLIENTS;
 use super::history::History;
 use super::instance::{Request, Setup};
 use super::machine::Machine;
-use crate::ledger::Ledger;
+use super::operator::Operator;
 use crate::support::{STANDBYS, Site, rescued_texts, until};
 
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +32,10 @@ pub(super) enum Fault {
     LaggingStandby,
     Recovery(Resume),
     LateSurvivor,
+    FailingRescue,
+    RolloutToCopy,
+    /// Of the machine with this index, from the previous release.
+    Upgrade(usize),
     CutOver,
     MissingStandby,
     ConnectionLimit,
@@ -57,6 +61,9 @@ pub(super) const LOSSES: [Fault; 3] = [
     Fault::Recovery(Resume::Database),
     Fault::LateSurvivor,
 ];
+
+/// The faults in which the operator needs an instance's admin socket, which the test program of the previous release lacks.
+pub(super) const REFUSALS: [Fault; 2] = [Fault::FailingRescue, Fault::RolloutToCopy];
 
 /// The faults in which only a part of an instance or of the server stops working.
 pub(super) const OPERATIONS: [Fault; 6] = [
@@ -101,11 +108,9 @@ impl World<'_> {
         self.progress();
         for machine in self.machines {
             self.history.send_through(machine);
-            if machine.previous.is_none() {
-                until("the end of all problems", || {
-                    machine.problems().filter(String::is_empty)
-                });
-            }
+            until("the end of all problems", || {
+                machine.problems().filter(String::is_empty)
+            });
         }
     }
 
@@ -147,8 +152,7 @@ impl World<'_> {
 
     pub(super) fn inject(&mut self, fault: Fault) {
         let at = (self.leader() + usize::from(self.random.one_in(4))) % 3;
-        let is_spared = self.machines[at].previous.is_some();
-        let victim = &self.machines[(at + usize::from(is_spared)) % 3];
+        let victim = &self.machines[at];
         match fault {
             Fault::Kill | Fault::Close => {
                 victim.stop(matches!(fault, Fault::Kill));
@@ -189,6 +193,9 @@ impl World<'_> {
             Fault::LaggingStandby => self.repair_writes(),
             Fault::Recovery(choice) => self.recover(choice),
             Fault::LateSurvivor => self.come_late(),
+            Fault::FailingRescue => self.fail_to_rescue(),
+            Fault::RolloutToCopy => self.roll_out_to_copy(),
+            Fault::Upgrade(at) => self.upgrade(&self.machines[at]),
             Fault::CutOver => self.cut_over(),
             Fault::MissingStandby => self.lose_standby(),
             Fault::ConnectionLimit => self.limit_connections(),
@@ -211,6 +218,18 @@ impl World<'_> {
                 self.progress();
                 victim.ask(&Request::Block(false));
             }
+        }
+    }
+
+    /// The machine may go back once.
+    fn upgrade(&mut self, machine: &Machine) {
+        let mut next = env::current_exe().unwrap();
+        for _ in 0..if self.random.one_in(3) { 3 } else { 1 } {
+            next = machine.install(next);
+            machine.stop(self.random.one_in(4));
+            self.linger();
+            machine.restart();
+            self.check_recovery();
         }
     }
 
@@ -247,8 +266,7 @@ impl World<'_> {
         for machine in self.machines {
             await_problem(machine, "commits no write");
         }
-        // Release 0.2.14 answers such reads.
-        for machine in self.machines.iter().filter(|it| it.previous.is_none()) {
+        for machine in self.machines {
             assert_eq!(machine.read(), None, "a read without the standby");
         }
         self.site.set(STANDBYS, "");
@@ -304,19 +322,78 @@ impl World<'_> {
         self.site.server.crash();
         self.fail_over_to(copy);
         let leader = &self.machines[self.leader()];
-        await_problem(leader, "is rescued");
         if self.random.one_in(2) {
+            await_problem(leader, "is rescued");
             leader.restart();
         }
+        self.await_halt();
+        self.operator(self.site.url(), kept, choice).end_halt();
+        self.end_failover();
+    }
+
+    fn await_halt(&self) {
         for machine in self.machines {
             await_problem(machine, "the log is halted");
             assert_eq!(machine.read(), None, "a read on a halted log");
         }
-        // A follower may still be rescuing a row whose outcome the leader has not learned.
-        until("the command", || {
-            Ledger::new(self.database().resume(choice)).ok()
-        })
-        .close();
+    }
+
+    fn operator(&self, url: String, kept: u64, wish: Resume) -> Operator<'_> {
+        Operator {
+            setup: &self.setup,
+            url,
+            kept,
+            wish,
+            machines: self.machines,
+            old: &[],
+            history: self.history,
+        }
+    }
+
+    fn any_wish(&mut self) -> Resume {
+        if self.random.one_in(4) {
+            Resume::Database
+        } else {
+            Resume::Rescued
+        }
+    }
+
+    /// The only copies of the last writes stay in the instances.
+    fn fail_to_rescue(&mut self) {
+        let (copy, name) = (self.site.recovered_copy(), self.site.name.clone());
+        let right = format!("insert on {name}.statehouse_rescue_part");
+        copy.sql(&format!("revoke {right} from {name}"));
+        let (kept, wish) = (self.leave_behind(&copy), self.any_wish());
+        self.history.begin_repair();
+        self.site.server.crash();
+        self.fail_over_to(copy);
+        self.await_halt();
+        self.operator(self.site.url(), kept, wish).end_halt();
+        self.end_failover();
+        self.site.sql(&format!("grant {right} to {name}"));
+    }
+
+    /// One instance gets an outdated dump behind its usual address. The others keep the original, which may have died.
+    fn roll_out_to_copy(&mut self) {
+        let copy = self.site.restored_dump("--no-comments");
+        let (kept, wish) = (self.leave_behind(&copy), self.any_wish());
+        self.history.begin_repair();
+        let leader = self.leader();
+        let [fresh, old @ ..] = [2, 1, 0].map(|at| &self.machines[(leader + at) % 3]);
+        if self.random.one_in(2) {
+            self.site.server.crash();
+        }
+        fresh.stop(true);
+        fresh.proxy.switch_to(copy.port());
+        fresh.restart();
+        await_problem(fresh, "the log is halted");
+        Operator {
+            old: &old,
+            ..self.operator(self.site.url_at(copy.port()), kept, wish)
+        }
+        .end_halt();
+        self.switch_to(copy);
+        old.into_iter().for_each(Machine::restart);
         self.end_failover();
     }
 

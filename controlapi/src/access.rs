@@ -1,9 +1,10 @@
 //! Keeps the present access to a cluster when one of its backups is restored. Otherwise, the restore would undo each measure after a leak.
 
-use store_core::{Query, Read as _, WriteTx};
+use store_core::{Query, Read as _, WriteError, WriteTx};
 use store_objects::pairing::is_manager_process;
 use store_objects::wire::{CaConfig, Cluster, Node};
 use store_objects::{Id, Orchestration};
+use store_specs::internal::restore::{Addresses, keep_tasks, put};
 
 use crate::cluster::cluster_object;
 use crate::refusal::Refusal;
@@ -13,8 +14,8 @@ type State<'a> = WriteTx<'a, Orchestration>;
 
 /// Edits a backup before it replaces the present state.
 ///
-/// A backup of this cluster gets the present root, join tokens, keys, autolock, revocations, managers and operators. A backup of another
-/// cluster brings its own, but does not turn autolock off.
+/// A backup of this cluster gets the present root, join tokens, keys, autolock, revocations and nodes, and the tasks that may run on those.
+/// A backup of another cluster brings its own, but does not turn autolock off.
 ///
 /// # Errors
 /// If the store rejects a change.
@@ -36,8 +37,13 @@ pub fn keep_access(present: &State<'_>, saved: &mut State<'_>) -> Result<(), Ref
     }
     if is_own {
         keep_nodes(present, saved)?;
+        keep_tasks(present, saved).map_err(|error| unforeseen(&error))?;
     }
     Ok(())
+}
+
+fn unforeseen(error: &WriteError) -> Refusal {
+    Refusal::Unforeseen(error.to_string())
 }
 
 fn is_locked(cluster: &Cluster) -> bool {
@@ -68,28 +74,24 @@ fn keep_keys(now: &Cluster, saved: &mut Cluster) {
 }
 
 fn keep_nodes(present: &State<'_>, saved: &mut State<'_>) -> Result<(), Refusal> {
+    let addresses = Addresses::of(saved);
     for node in present.find(Query::<Node>::all()) {
-        let stored = saved.get::<Node>(Id::new(&node.id));
-        let kept = match stored {
+        let kept = match saved.get::<Node>(Id::new(&node.id)) {
             _ if holds_rights(node) => Node::clone(node),
-            // A later revocation must last as long as the engine's newest certificate.
             Some(stored) => Node {
+                // A later revocation must last as long as the engine's newest certificate.
                 certificate: node.certificate.clone(),
+                // No successor would wait for the tasks of a node that was down at the time of the backup.
+                status: node.status.clone(),
                 ..Node::clone(stored)
             },
-            None => continue,
-        };
-        match stored {
-            Some(stored) if **stored == kept => {}
-            Some(stored) => drop(saved.update(Node {
-                meta: stored.meta,
-                ..kept
-            })?),
             None => {
-                let created = store_core::Object::meta(&kept).created;
-                saved.create_at(kept, created.unwrap_or(saved.now()))?;
+                let mut node = Node::clone(node);
+                node.attachments.retain(|it| addresses.allow(saved, it));
+                node
             }
-        }
+        };
+        put(saved, kept).map_err(|error| unforeseen(&error))?;
     }
     let nodes = saved.find(Query::<Node>::all()).map(|node| node.id.clone());
     let revoked: Vec<_> = nodes.filter(|id| is_revoked(saved, id)).collect();

@@ -1,10 +1,12 @@
 //! Hides the schema of the store from the handlers, so that they are compiled once, here, for all schemas that extend [`Orchestration`].
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::SystemTime;
 
-use store_core::{BaseOf, Schema, Snapshot, Store, WriteTx};
+use store_core::{BaseOf, Change, Object as _, Schema, Snapshot, Store, Watch, WriteTx};
 use store_objects::Orchestration;
+use store_objects::wire::Service;
 
 use crate::manager::BoxFuture;
 use crate::refusal::Refusal;
@@ -17,6 +19,9 @@ pub(crate) trait AnyStore: fmt::Debug + Send + Sync {
     fn view(&self) -> Snapshot<Orchestration>;
 
     fn now(&self) -> SystemTime;
+
+    /// Returns a service as it was before its last write, if the recent history has that. It may read from disk.
+    fn earlier(&self, service: &Service) -> Option<Arc<Service>>;
 
     fn update<'a>(&'a self, transaction: Transaction<'a>) -> BoxFuture<'a, Result<(), Refusal>>;
 }
@@ -31,6 +36,20 @@ where
 
     fn now(&self) -> SystemTime {
         self.now()
+    }
+
+    fn earlier(&self, service: &Service) -> Option<Arc<Service>> {
+        let written = service.meta().version;
+        let changes = self.watch_from(written.previous()?, Watch::everything());
+        let first = changes.ok()?.try_recv().ok()?;
+        first.iter().find_map(|event| match event.of::<Service>()? {
+            Change::Updated { old, new }
+                if new.id == service.id && new.meta().version == written =>
+            {
+                old.cloned()
+            }
+            _ => None,
+        })
     }
 
     fn update<'a>(&'a self, transaction: Transaction<'a>) -> BoxFuture<'a, Result<(), Refusal>> {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::future::poll_fn;
+use std::iter;
 use std::sync::Arc;
 use std::task::Context;
 use std::time::SystemTime;
@@ -10,6 +11,7 @@ use controlapi_rules::{Steps, request};
 use proposer::AbortReason;
 use prost::Message;
 use store_core::{BaseOf, Kind, Object, Read as _, Schema, Snapshot, Store, WriteTx};
+use store_objects::wire::{Service, Version};
 use store_objects::{Id, IdSource, Orchestration};
 
 use crate::any_store::AnyStore;
@@ -19,6 +21,9 @@ use crate::public::Public;
 use crate::refusal::Refusal;
 use crate::runtime::{Inline, Runtime, Work};
 use crate::write::delete;
+
+/// The manager writes a service only a few times between two requests.
+const PAST_VERSIONS_MAX: usize = 8;
 
 /// The control API of a store: an async method for each RPC of SwarmKit's `Control` service. Clones are cheap, and share the store.
 ///
@@ -85,6 +90,28 @@ impl Control {
     /// Returns the committed state.
     pub(crate) fn view(&self) -> Snapshot<Orchestration> {
         self.store.view()
+    }
+
+    /// Returns an earlier version of a service, if it is among the last ones in the recent history.
+    pub(crate) async fn past_service(
+        &self,
+        id: &str,
+        version: Version,
+    ) -> Result<Option<Arc<Service>>, Refusal> {
+        let stored = self.view().get::<Service>(Id::new(id)).cloned();
+        let Some(stored) = stored.filter(|it| it.meta().version.get() > version.index) else {
+            return Ok(None);
+        };
+        let store = Arc::clone(&self.store);
+        self.run_long(move |steps| {
+            // A step may block, which the first attempt on the caller's thread must not.
+            let earlier =
+                |it: &Arc<Service>| steps.spend(usize::MAX / 4).then(|| store.earlier(it))?;
+            iter::successors(Some(Arc::clone(&stored)), earlier)
+                .take(PAST_VERSIONS_MAX)
+                .find(|it| it.meta().version.get() == version.index)
+        })
+        .await
     }
 
     /// Returns the committed state for the answer to a read.

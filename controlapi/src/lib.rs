@@ -64,7 +64,8 @@
 //!
 //! | when | SwarmKit | here | reason |
 //! |---|---|---|---|
-//! | an update is based on an old version of the object | `Unknown`, `update out of sequence` | `Aborted`, same text, then the object, both versions and what to do | a program can recognize the conflict, read again and retry |
+//! | an update of a service is based on an old version, but only the manager has written the service since | `Unknown`, `update out of sequence` | succeeds, while those writes are in the recent history | the end of one update must not fail the next deployment |
+//! | any other update is based on an old version of the object | `Unknown`, `update out of sequence` | `Aborted`, same text, then the object, both versions and what to do | a program can recognize the conflict, read again and retry |
 //! | an object or a transaction is too large | `Unknown` | `ResourceExhausted` with its size and the limit | the client must send less |
 //! | this server cannot write at the moment | `Unknown` | `Unavailable` | nothing changed, so a retry is safe |
 //! | the server does not know whether a write was committed | the caller's error, or raft's | `DeadlineExceeded` | gRPC defines this code as "may have succeeded"; client libraries would retry `Unavailable` by themselves |
@@ -130,6 +131,8 @@ mod revocations;
 mod access;
 
 mod removal;
+
+mod task_reasons;
 
 mod handlers;
 

@@ -1,7 +1,10 @@
 //! Warns of a service that the server accepts, but that cannot work as written. The control API has no field for warnings, so its clients
 //! ask here.
 
+use store_objects::pairing::is_manager_process;
+use store_objects::placement::Constraint;
 use store_objects::wire::port_config::{Protocol, PublishMode};
+use store_objects::wire::service_spec::Mode;
 use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
     ListNetworksRequest, ListNodesRequest, Node, NodeRole, PortConfig, Service, ServiceSpec,
@@ -24,6 +27,7 @@ const DEFAULT_DATA_PATH_PORT: u32 = 4_789;
 pub async fn of_service(control: &mut ControlClient<Channel>, spec: &ServiceSpec) -> Vec<String> {
     let task = spec.task.as_deref();
     let mut warnings = task.map_or_default(placement::warnings);
+    warnings.extend(of_unmet_constraints(control, spec).await);
     if let Some(resources) = task.and_then(|task| task.resources.as_ref())
         && resources.swap_bytes.is_some()
         && resources
@@ -73,6 +77,31 @@ pub async fn of_service(control: &mut ControlClient<Channel>, spec: &ServiceSpec
         }));
     }
     warnings
+}
+
+/// Such a constraint stops all tasks of a global service, and no task waits to name it.
+async fn of_unmet_constraints(
+    control: &mut ControlClient<Channel>,
+    spec: &ServiceSpec,
+) -> Option<String> {
+    let task = spec.task.as_deref()?;
+    let constraints = Constraint::of_task(task);
+    let is_global = matches!(spec.mode?, Mode::Global(_) | Mode::GlobalJob(_));
+    // A constraint that can never be met has its own warning.
+    if !is_global || constraints.is_empty() || Constraint::flaw(&constraints).is_some() {
+        return None;
+    }
+    let response = control.list_nodes(ListNodesRequest::default()).await;
+    let is_engine = |node: &&Node| node.description.is_some() && !is_manager_process(node);
+    let nodes = response.ok()?.into_inner().nodes;
+    let mut engines = nodes.iter().filter(is_engine);
+    (!engines.any(|node| Constraint::all_match(&constraints, node))).then(|| {
+        let all: Vec<_> = constraints.iter().map(|it| format!("`{it}`")).collect();
+        format!(
+            "no node meets {}, so this global service runs no task until one does; check the values",
+            all.join(" and ")
+        )
+    })
 }
 
 /// Returns a warning if the server has dropped the registry credentials of a spec that a client has sent.

@@ -33,7 +33,10 @@ pub fn added_constraints(spec: &ServiceSpec, stored: &ServiceSpec) -> Result<(),
         let old: HashSet<_> = old.iter().collect();
         new.retain(|constraint| !old.contains(constraint));
     }
-    Constraint::flaw(&new).map_or(Ok(()), |flaw| {
+    Constraint::flaw(&new).map_or(Ok(()), |mut flaw| {
+        if let Some(store_objects::wire::service_spec::Mode::Global(_)) = spec.mode {
+            flaw += "; to stop a global service for a while, require a label that no node has, as in `node.labels.off==1`";
+        }
         Err(Invalid::argument(flaw).at("spec.task.placement.constraints"))
     })
 }

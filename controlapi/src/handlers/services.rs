@@ -141,6 +141,7 @@ impl Control {
         let spec = &checked(self, spec).await?;
         let change = update::Change {
             seen,
+            read: self.past_service(&service_id, seen).await?,
             spec: spec.clone(),
             rollback,
             now: self.now(),

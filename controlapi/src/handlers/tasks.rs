@@ -1,5 +1,6 @@
 //! Tasks: read and remove.
 
+use std::slice;
 use std::sync::Arc;
 
 use controlapi_rules as validate;
@@ -18,6 +19,7 @@ use crate::control::Control;
 use crate::list::{Listing, Text};
 use crate::public::credentials;
 use crate::refusal::Refusal;
+use crate::task_reasons;
 
 impl Control {
     /// Returns a task.
@@ -27,7 +29,8 @@ impl Control {
     /// - `NotFound`: no task has this id.
     #[expect(clippy::unused_async, reason = "all RPCs are called alike")]
     pub async fn get_task(&self, request: GetTaskRequest) -> Result<GetTaskResponse, Refusal> {
-        let task = self.find::<Task>(&request.task_id, "task_id")?;
+        let mut task = self.find::<Task>(&request.task_id, "task_id")?;
+        task_reasons::add(&self.view(), slice::from_mut(&mut task));
         Ok(GetTaskResponse { task: Some(task) })
     }
 
@@ -39,9 +42,9 @@ impl Control {
         &self,
         request: ListTasksRequest,
     ) -> Result<ListTasksResponse, Refusal> {
-        Ok(ListTasksResponse {
-            tasks: self.list(request.filters, selected).await?,
-        })
+        let mut tasks = self.list(request.filters, selected).await?;
+        task_reasons::add(&self.view(), &mut tasks);
+        Ok(ListTasksResponse { tasks })
     }
 
     /// Removes a task at once in any state, without stopping it first.

@@ -17,6 +17,7 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use store_objects::Annotated;
+use store_objects::wire::task_spec::Runtime;
 use store_objects::wire::{
     Cluster, ClusterSpec, Config, ConfigSpec, Network, NetworkSpec, Secret, SecretSpec, Service,
     ServiceSpec, Version, Volume, VolumeSpec,
@@ -48,8 +49,8 @@ const NO_VERSION: Version = Version { index: u64::MAX };
 /// A file contains YAML documents separated by `---`, or JSON documents one after the other. Each document has a `kind`
 /// (service, network, secret, config, volume or cluster) and a `spec`, like the field `spec` of `inspect -o yaml`. The
 /// name in the spec identifies the object. Applying the same file again changes nothing. A document replaces the whole spec,
-/// except that of the cluster: there it changes only the settings that it names. The policies for restarts, updates and rollbacks
-/// have the usual defaults for the fields that they leave out.
+/// except that of the cluster: there it changes only the settings that it names. A field that a service leaves out has
+/// the default of the flags. Its registry credentials stay while the registry stays; `pullOptions: {}` removes them.
 ///
 /// Services refer to networks, secrets, configs and volumes by name. Amounts can have units (512M, 1m30s), and file modes
 /// are octal (0440). The content of a secret or config is plain text in `text:`, text in base64 in `data:`, or other bytes
@@ -144,7 +145,7 @@ impl Apply {
             let applied = Box::pin(spec.apply(&mut linker, name, &mut warning)).await;
             if let Some(warning) = warning {
                 session.note(&format!(
-                    "warning: {place}: {warning}. Remove `pullOptions` from the file"
+                    "warning: {place}: {warning}. The file needs no `pullOptions`"
                 ))?;
             }
             match applied {
@@ -264,9 +265,9 @@ impl Planned {
         let written = document.read::<Body<Value>>().map(|body| body.spec);
         let spec = match head.kind.as_str() {
             Service::KIND => {
-                let mut spec = spec(document)?;
-                partial::complete_policies(&mut spec, &written.map_err(|error| vec![error])?);
-                Spec::Service(Box::new(spec))
+                let (spec, written) = (spec(document)?, written.map_err(|error| vec![error])?);
+                let spec = partial::completed(&spec, &written);
+                Spec::Service(Box::new(spec.map_err(|error| vec![error.into()])?))
             }
             Network::KIND => Spec::Network(without_default_driver(spec(document)?)),
             Secret::KIND => Spec::Secret(spec(document)?),
@@ -414,7 +415,8 @@ async fn create_or_update<K: Create + Update>(
     }
 }
 
-/// Keeps the counter of `service update --force`, unless the document sets it. Resetting it would replace all tasks.
+/// Keeps the registry credentials and the counter of `service update --force`, unless the document sets them. Resetting the counter would
+/// replace all tasks.
 async fn apply_service(
     client: &mut Client,
     name: &str,
@@ -425,16 +427,31 @@ async fn apply_service(
         return create::<Service>(client, spec).await;
     };
     let replace = |stored: &mut ServiceSpec| {
-        let forced = stored.task.as_ref().map_or(0, |task| task.force_update);
-        stored.clone_from(&spec);
-        if let Some(task) = stored.task.as_mut().filter(|task| task.force_update == 0) {
-            task.force_update = forced;
-        }
+        *stored = over(stored, &spec);
         Ok(())
     };
+    let sent = service.spec.as_ref().map(|stored| over(stored, &spec));
     let edited = edit(client, service, None, replace).await?;
-    *warning = controlapi_rpc::warnings::of_credentials(&spec, edited.object());
+    *warning =
+        sent.and_then(|sent| controlapi_rpc::warnings::of_credentials(&sent, edited.object()));
     Ok(edited.into())
+}
+
+fn over(stored: &ServiceSpec, wanted: &ServiceSpec) -> ServiceSpec {
+    let mut spec = wanted.clone();
+    if let Some((task, stored)) = spec.task.as_mut().zip(stored.task.as_ref()) {
+        if task.force_update == 0 {
+            task.force_update = stored.force_update;
+        }
+        // These are a placeholder. The server drops the credentials if the image has another registry.
+        if let (Some(Runtime::Container(new)), Some(Runtime::Container(old))) =
+            (&mut task.runtime, &stored.runtime)
+            && new.pull_options.is_none()
+        {
+            new.pull_options.clone_from(&old.pull_options);
+        }
+    }
+    spec
 }
 
 /// Networks cannot be updated.

@@ -1,7 +1,7 @@
 //! `statectl restore`: replaces the whole state with a backup, or checks that it could.
 
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read};
+use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read, Seek as _};
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,11 +30,11 @@ const SHOW_EVERY: Duration = Duration::from_millis(100);
 
 /// Replace the whole state with a backup
 ///
-/// All objects that are not in the file are removed, including nodes that joined later. All members of the cluster get the new state, at
-/// once. If the file is incomplete or damaged, nothing changes. Run it with --dry-run first, to learn what stops working.
+/// Objects that are not in the file are removed. All members of the cluster get the new state, at once. If the file is incomplete or
+/// damaged, nothing changes. On a terminal, the command first says what would stop working, and then asks.
 ///
-/// A backup of this cluster leaves its access as it is: the root certificate, the join tokens, autolock, the managers and operators, and
-/// the revoked certificates.
+/// A backup of this cluster leaves its access as it is: the root certificate, the join tokens, autolock, the nodes, and the revoked
+/// certificates.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Restore {
     /// File that `statectl save` wrote; - reads standard input
@@ -62,11 +62,31 @@ impl Restore {
         let file = file.map_err(|error| self.file.unreadable(error))?;
         if self.dry_run {
             self.check(session, file).await
-        } else if self.yes || confirm(session, &self.file)? {
+        } else if self.yes || self.confirm(session, &file).await? {
             self.restore(session, file).await
         } else {
             session.note("nothing was changed")
         }
+    }
+
+    /// Shows the dry run, and asks the user whether to replace the state.
+    async fn confirm(&self, session: &mut Session<'_>, mut file: &File) -> Result<bool, Error> {
+        if !io::stdin().is_terminal() {
+            let text = "restoring replaces the whole state of the cluster; confirm it with --yes";
+            return Err(Error::Usage(text.to_owned()));
+        }
+        let unreadable = |error| self.file.unreadable(error);
+        if file.metadata().map_err(unreadable)?.is_file() {
+            self.check(session, file.try_clone().map_err(unreadable)?)
+                .await?;
+            file.rewind().map_err(unreadable)?;
+        } else {
+            session.note("warning: a pipe can be read only once, so there is no dry run")?;
+        }
+        session.confirm(&format!(
+            "This replaces the whole state of the cluster with {}",
+            self.file
+        ))
     }
 
     async fn check(&self, session: &mut Session<'_>, file: File) -> Result<(), Error> {
@@ -157,17 +177,6 @@ fn warn(session: &mut Session<'_>, headers: &MetadataMap) -> Result<(), Error> {
     String::from_utf8_lossy(&warnings.unwrap_or_default())
         .lines()
         .try_for_each(|line| session.note(&format!("warning: {}", printable(line))))
-}
-
-/// Asks the user whether to replace the state.
-fn confirm(session: &mut Session<'_>, file: &Source) -> Result<bool, Error> {
-    if !io::stdin().is_terminal() {
-        let text = "restoring replaces the whole state of the cluster; confirm it with --yes";
-        return Err(Error::Usage(text.to_owned()));
-    }
-    session.confirm(&format!(
-        "This replaces the whole state of the cluster with {file}"
-    ))
 }
 
 /// How far the file is read.

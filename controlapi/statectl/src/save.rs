@@ -1,12 +1,12 @@
 //! `statectl save`: writes the whole state to a file.
 
 use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
+use std::io::{self, Read as _, Write};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 
 use controlapi_rpc::statehouse::{SaveRequest, SaveResponse};
-use proposer::internal::backup::{position, save_over_sealed};
+use proposer::internal::backup::{BEGIN_BYTES, is_sealed, position, save_over_sealed};
 use proposer::internal::saved_header;
 use proposer::{Epoch, Version};
 use tokio::sync::oneshot;
@@ -16,6 +16,7 @@ use tonic::{Status, Streaming};
 use crate::age::Age;
 use crate::autolock;
 use crate::error::Error;
+use crate::position_file;
 use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::{Session, make_output_private};
@@ -26,7 +27,7 @@ use crate::session::{Session, make_output_private};
 /// 0600). Changes continue meanwhile. `statectl restore` reads the file.
 ///
 /// The command replaces an earlier backup of the same history, and refuses to replace a later backup or another file. It keeps the backup
-/// of another history as FILE.EPOCH, and the last sealed backup as FILE.previous.
+/// of another history as FILE.EPOCH, and one of an unknown history as FILE.kept. It notes the history of a sealed backup in FILE.position.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Save {
     /// File to write, or to replace once the state is complete; - writes to standard output
@@ -44,7 +45,8 @@ pub(crate) struct Save {
 /// A state that was received completely.
 struct Saved {
     objects: u64,
-    epoch: Epoch,
+    /// `None` with the header of a newer release.
+    epoch: Option<Epoch>,
     version: Version,
 }
 
@@ -62,6 +64,7 @@ impl Save {
         let parts = session.client.store.save(request).await?;
         let mut parts = parts.into_inner();
         let mut progress = Progress::new(&mut *session.err, "saving");
+        let mut unnoted = None;
         let (kept, saved) = if self.file.as_os_str() == "-" {
             make_output_private();
             (
@@ -79,9 +82,17 @@ impl Save {
             });
             (None, saved?)
         } else {
-            self.replace_file(&mut parts, &mut progress).await?
+            let (kept, (saved, begin)) = self.replace_file(&mut parts, &mut progress).await?;
+            unnoted = self.note_position(&saved, &begin).err();
+            (kept, saved)
         };
         drop(progress);
+        if let Some(error) = unnoted {
+            let file = printable(&self.file.display().to_string());
+            session.note(&format!(
+                "warning: cannot write {file}.position, so the next run keeps this backup beside its own: {error}"
+            ))?;
+        }
         if let Some(kept) = kept {
             let kept = printable(&kept.display().to_string());
             session.note(&format!("kept the former file as {kept}"))?;
@@ -92,25 +103,49 @@ impl Save {
         ))
     }
 
-    /// Writes the state to the file, by the library's rules for backups. Also returns the new name of the former file, if that is kept.
+    /// Lets the next run compare the new file, which begins with these bytes.
+    fn note_position(&self, saved: &Saved, begin: &[u8]) -> io::Result<()> {
+        position_file::remove(&self.file)?;
+        match saved.epoch.filter(|_| is_sealed(begin)) {
+            Some(epoch) => position_file::write(&self.file, begin, (epoch, saved.version)),
+            None => Ok(()),
+        }
+    }
+
+    /// Writes the state to the file, by the library's rules for backups. Also returns the new name of the former file, if that is kept,
+    /// and the first bytes of the new one.
     ///
     /// Those rules block, so they run on another thread, and read the backup from a pipe.
     async fn replace_file(
         &self,
         parts: &mut Streaming<SaveResponse>,
         progress: &mut Progress<'_>,
-    ) -> Result<(Option<PathBuf>, Saved), Error> {
+    ) -> Result<(Option<PathBuf>, (Saved, Vec<u8>)), Error> {
         let (open, opened) = oneshot::channel();
         let (complete, completed) = oneshot::channel::<Saved>();
         let path = self.file.clone();
         let saving = spawn_blocking(move || {
-            save_over_sealed(&path, &|begin| position(begin, None), |file| {
+            let position_of = |begin: &[u8]| {
+                if is_sealed(begin) {
+                    position_file::read(&path, begin)
+                } else {
+                    position(begin, None)
+                }
+            };
+            save_over_sealed(&path, &position_of, |file| {
                 let (mut reader, writer) = io::pipe()?;
                 let _ = open.send(writer);
-                io::copy(&mut reader, file)?;
+                let mut begin = Vec::new();
+                (&mut reader).take(BEGIN_BYTES).read_to_end(&mut begin)?;
+                io::copy(&mut (&*begin).chain(reader), file)?;
                 let saved = completed.blocking_recv();
                 let saved = saved.map_err(|_| io::Error::from(io::ErrorKind::Interrupted))?;
-                Ok((saved.epoch, saved.version, saved))
+                // Without an epoch, the backup counts as one of another history.
+                Ok((
+                    saved.epoch.unwrap_or(Epoch::ZERO),
+                    saved.version,
+                    (saved, begin),
+                ))
             })
         });
         let mut failure = None;
@@ -163,8 +198,7 @@ async fn receive(
     while let Some(part) = parts.message().await? {
         if part.data.is_empty() {
             out.flush()?;
-            // With the header of a newer release, the backup counts as one of another history.
-            let epoch = position(&header, None).map_or(Epoch::ZERO, |(epoch, _)| epoch);
+            let epoch = position(&header, None).map(|(epoch, _)| epoch);
             let (objects, version) = (part.objects, Version::new(part.version));
             return Ok(Saved {
                 objects,

@@ -3,8 +3,10 @@
 use controlapi::{Code, Control, Refusal};
 use pollster::block_on;
 use serde_json::{from_value, json};
+use store_core::{Object as _, Read as _};
+use store_objects::Annotated as _;
 use store_objects::wire::{
-    CreateServiceRequest, GetServiceRequest, RemoveServiceRequest, ServiceSpec,
+    CreateServiceRequest, GetServiceRequest, RemoveServiceRequest, Service, ServiceSpec,
     UpdateServiceRequest, Version,
 };
 
@@ -23,6 +25,43 @@ fn refused<T: std::fmt::Debug>(
 fn service(name: &str) -> ServiceSpec {
     let task = json!({ "container": { "image": "nginx:1.25" } });
     from_value(json!({ "annotations": { "name": name }, "task": task, "replicated": {} })).unwrap()
+}
+
+/// Regression: a deployment failed because the previous update had just completed.
+#[test]
+fn an_update_is_out_of_sequence_only_if_the_spec_was_written_since_its_read() {
+    let status: fn(&mut Service) = |it| it.update_status.get_or_insert_default().message += ".";
+    let rollback: fn(&mut Service) = |it| it.spec = Some(service("web-before").into());
+    let request: fn(&mut Service) = |it| it.spec_version = it.meta.unwrap().version;
+    for (writes, is_conflict) in [
+        (&[status][..], false),
+        (&[status, status, status], false),
+        (&[rollback], true),
+        (&[status, request, status], true),
+    ] {
+        let store = store();
+        let control = Control::new(store.clone());
+        let spec = Some(service("web"));
+        let made = block_on(control.create_service(CreateServiceRequest { spec }));
+        let made = made.unwrap().service.unwrap();
+        for write in writes {
+            store.update(|tx| tx.modify(made.key(), write)).unwrap();
+        }
+        let name = store
+            .view()
+            .get::<Service>(made.key())
+            .unwrap()
+            .name()
+            .to_owned();
+        let updated = block_on(control.update_service(UpdateServiceRequest {
+            service_id: made.id,
+            service_version: made.meta.unwrap().version,
+            spec: Some(service(&name)),
+            rollback: 0,
+        }));
+        let code = updated.err().map(|it| it.code());
+        assert_eq!(code, is_conflict.then_some(Code::Aborted));
+    }
 }
 
 #[test]

@@ -36,3 +36,40 @@ fn a_stopped_global_task_is_up_to_date_only_on_a_node_that_takes_tasks() {
         ["active"]
     );
 }
+
+#[test]
+fn a_task_says_why_it_waits_or_was_stopped() {
+    let store = store();
+    let name = json!({"name": "db"});
+    let service = json!({"id": "new", "spec": {"annotations": name, "replicated": {}}});
+    let service: Service = from_value(service).unwrap();
+    let node: Node = from_value(json!({"id": "n1", "status": {"state": "READY"}})).unwrap();
+    store
+        .update(|tx| tx.create(service.clone()).and(tx.create(node.clone())))
+        .unwrap();
+    for (id, service, slot, state, desired, labels) in [
+        ("a", "removed", 1, "RUNNING", "REMOVE", json!({})),
+        ("b", "new", 1, "READY", "READY", json!({})),
+        (
+            "c",
+            "new",
+            2,
+            "SHUTDOWN",
+            "SHUTDOWN",
+            json!({"statehouse.evicted": "0"}),
+        ),
+        ("d", "new", 2, "READY", "READY", json!({})),
+    ] {
+        let task = json!({
+            "id": id, "nodeId": "n1", "serviceId": service, "slot": slot, "serviceAnnotations": name,
+            "annotations": {"labels": labels}, "status": {"state": state}, "desiredState": desired,
+        });
+        let task: Task = from_value(task).unwrap();
+        store.update(|tx| tx.create(task.clone())).unwrap();
+    }
+    let listed = block_on(Control::new(store).list_tasks(from_value(json!({})).unwrap()));
+    let tasks = listed.unwrap().tasks.into_iter();
+    let reasons: Vec<_> = tasks.map(|task| task.status.unwrap().err).collect();
+    let evicted = "assigned node no longer meets constraints";
+    assert_eq!(reasons, ["", "waits until db.1.a has stopped", evicted, ""]);
+}

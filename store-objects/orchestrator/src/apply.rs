@@ -1,6 +1,6 @@
 //! Applies planned changes, after checking that they are still valid.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use store_core::{CreateError, DeleteError, Read, UpdateError, WriteTx};
 use store_objects::internal::notes::Note;
@@ -14,7 +14,7 @@ use crate::completion::modify_service;
 use crate::nodes::accepts_tasks;
 use crate::plan::Dropped::{self, Superseded};
 use crate::plan::{Change, Grant, ServiceChange, TaskChange};
-use crate::tasks::{PENDING, RUNNING, has_ended, is_wanted, observed};
+use crate::tasks::{PENDING, RUNNING, has_ended, is_wanted, may_run, observed};
 
 impl Change {
     /// Makes the change.
@@ -104,6 +104,17 @@ impl Grant {
                 tx.modify::<Task>(Id::new(task), |task| note.raise(task, *value))?;
                 Ok(())
             }
+            Self::Eviction { task } => {
+                let stored = tx.get::<Task>(Id::new(task));
+                if !stored.is_some_and(|task| is_wanted(task) && may_run(task)) {
+                    return Err(Superseded);
+                }
+                tx.modify::<Task>(Id::new(task), |task| {
+                    task.set_desired_state(TaskState::Shutdown);
+                    Note::Evicted.raise(task, Duration::ZERO);
+                })?;
+                Ok(())
+            }
             Self::UpdateNote { task, note } => {
                 tx.modify::<Task>(Id::new(task), |task| note.write(task))?;
                 Ok(())
@@ -140,6 +151,9 @@ impl TaskChange {
     fn is_valid(&self, state: &impl Read<Schema = Orchestration>, task: &Task) -> bool {
         match self {
             Self::Desire(state) => task.desired_state < i32::from(*state),
+            Self::End { .. } if may_run(task) => {
+                state.get::<Node>(Id::new(&task.node_id)).is_none()
+            }
             Self::End { .. } => !has_ended(task),
             Self::Allocate { .. } => observed(task) < PENDING,
             Self::Assign { node, .. } => {

@@ -1,4 +1,4 @@
-//! The enforcer: ends tasks that their node no longer suits, because its labels, role or resources have changed.
+//! The enforcer: stops tasks that their node no longer suits, because its labels, role or resources have changed.
 //!
 //! The orchestrator then replaces them. The enforcer also orphans the tasks of removed nodes, which may not all fit into the transaction
 //! of the removal, and ends attachments that still wait when their node is paused or drained.
@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 
 use store_core::{Change as Changed, Event, Query, Read as _};
-use store_objects::phrases::CONSTRAINTS_NO_LONGER_MET;
 use store_objects::placement::Constraint;
 use store_objects::task::ORPHANED_BY_REMOVAL;
 use store_objects::wire::node_spec::Availability;
@@ -15,14 +14,14 @@ use store_objects::{Id, task};
 
 use crate::control_loop::{ControlLoop, View};
 use crate::nodes::{affects_tasks, has_availability};
-use crate::plan::{Change, Plan, TaskChange};
+use crate::plan::{Change, Grant, Plan, TaskChange};
 use crate::scheduler::resources::Reserved;
 use crate::tasks::{
     ASSIGNED, READY, REJECTED_BY_ENFORCER, has_ended, is_attachment, is_wanted, may_run, observed,
 };
 use crate::work::Scan as _;
 
-/// Rejects tasks whose node no longer meets their constraints or reservations, and orphans those whose node is gone.
+/// Stops tasks whose node no longer meets their constraints or reservations, and orphans those whose node is gone.
 #[derive(Debug, Default)]
 pub struct Enforcer {
     nodes: BTreeSet<String>,
@@ -86,12 +85,8 @@ fn check(view: &View, node: &Node, plan: &mut Plan) {
         if meets_constraints(view, node, task) && reserved.can_keep(node, task) {
             reserved.add(task);
         } else {
-            let change = TaskChange::End {
-                state: TaskState::Rejected,
-                message: REJECTED_BY_ENFORCER,
-                err: CONSTRAINTS_NO_LONGER_MET,
-            };
-            plan.push(vec![Change::task(task, change)]);
+            let task = task.id.clone();
+            plan.grants.push(Grant::Eviction { task });
         }
     }
 }

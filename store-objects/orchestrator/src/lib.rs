@@ -19,7 +19,7 @@
 //! | [`Services`] | creates, stops and replaces the tasks of a service: replicas, one task per node, jobs, restarts, rolling updates |
 //! | [`Allocator`] | gives networks their subnets, services their ports and virtual IPs, and tasks and nodes their addresses |
 //! | [`Scheduler`] | assigns pending tasks to nodes |
-//! | [`Enforcer`] | rejects tasks whose node no longer suits them and attachments that can never be placed, and orphans the tasks of removed nodes |
+//! | [`Enforcer`] | stops tasks whose node no longer suits them, rejects attachments that can never be placed, and orphans the tasks of removed nodes |
 //! | [`Reaper`] | deletes tasks that are no longer needed |
 //!
 //! [`Manager`] is all of them together, and [`start`] runs them on a store, on one thread. That store may have further tables. The
@@ -41,7 +41,9 @@
 //!   returns with an old task begins an update.
 //! - **One owner per slot.** Restarts and updates are decided in one place.
 //! - **One owner per address and port**, also across leaders and restores. A new leader writes nothing that is stored already.
-//! - **The desired state of a task never decreases**, and a task that a node may still run is never deleted.
+//! - **Only its node reports that an assigned task has ended,** unless that node is removed. The loops only tell the task to stop, and never
+//!   take that back.
+//! - **A task that may still run stays in the store, and its slot waits for it,** also under a new service of the same name.
 //! - **An attachment stays.** An attachment is the task that connects a container of `docker run` to a network. Once its node has received
 //!   it, it ends only when that node ends it, or when the node itself is gone.
 //! - **Waiting tasks and paused updates give a reason**, in `status.err` of the task or `update_status` of the service.
@@ -157,7 +159,8 @@
 //! | restart attempts are limited within a window | the limit is never reached if the allowed restarts together take longer than the window | a task that stays up for the window resets the number of attempts | a task that always fails is given up |
 //! | a node is drained, and the service starts new tasks first | the old task stops first | the new task runs first, unless it finds no node or fails | draining does not interrupt the service |
 //! | an old task takes long to stop | the new one starts after a minute | after its grace period and 50 s, so also a minute by default | both may use the same data |
-//! | a service is scaled down and up again, or a job runs again, while old tasks stop | the new tasks start at once | they wait for the old tasks | both may use the same data |
+//! | a node no longer meets a task's constraints | the manager marks the task as rejected, and its successor starts at once | the task is told to stop, and its successor waits | both may use the same data |
+//! | a service is scaled down and up again, or removed and created again, or a job runs again, while old tasks stop | the new tasks start at once | they wait for the old tasks | both may use the same data |
 //! | no node that a global update began with can judge the release | the update completes or hangs, or none begins | the first other nodes judge it | the failure action protects the remaining nodes |
 //! | a new task of an update loses its node, or is deleted | the update never ends | it continues with the successor | the lost task says nothing about the new spec |
 //! | a new task of an update asks more of a node than the previous spec, and finds no node, although that spec would | the update never ends | after a minute, it counts as failed, with the reason in `update_status` | for example, the release needs a host port that another service has |

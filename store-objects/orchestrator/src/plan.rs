@@ -99,7 +99,7 @@ pub enum Change {
 pub enum TaskChange {
     /// Raises the desired state. Fails if it is as high already.
     Desire(TaskState),
-    /// Ends a task that no node has started, or that its node must give up. Fails if it has ended.
+    /// Ends a task that is not assigned, or whose node is removed. Fails for any other, because only its node can tell that it has ended.
     End {
         /// The state in which it ends.
         state: TaskState,
@@ -141,7 +141,8 @@ pub enum ServiceChange {
     Explain(String),
 }
 
-/// Addresses for a network or a node, or a note or constraints for a task. Not part of [`Change`], because programs match on all of its variants.
+/// Addresses for a network or a node, or what a task gets beside its states. Not part of [`Change`], because programs match on all of its
+/// variants.
 #[derive(Debug)]
 pub(crate) enum Grant {
     /// Fails if the network has a driver, or another network has taken one of the subnets.
@@ -163,6 +164,8 @@ pub(crate) enum Grant {
         note: Note,
         value: Duration,
     },
+    /// Tells a task to stop, and notes that its node no longer suits it. Fails if it has ended, or was told to stop.
+    Eviction { task: String },
     /// Replaces the note of any earlier update.
     UpdateNote { task: String, note: UpdateNote },
 }

@@ -6,6 +6,7 @@
 //! [`Slot::assess`](slot::Slot::assess) decides what a single slot needs. A change of a task or node costs the check of its slots, also in
 //! an update or a job, because the loop keeps a summary of the others ([`Tracked`]). All slots are checked when their service changes.
 
+mod inherited;
 mod pauses;
 mod progress;
 mod record;
@@ -27,6 +28,7 @@ use std::time::SystemTime;
 use store_core::{Change as Changed, Event, Query, Read as _};
 use store_objects::wire::{Node, Service, Task, TaskState};
 use store_objects::{Id, IdSource, task};
+use store_specs::internal::namesakes::{heir, slot_in};
 use store_specs::internal::release::Release;
 use store_specs::predates_limit;
 
@@ -109,6 +111,9 @@ impl Services {
         for task in take(&mut self.touched) {
             if view.get::<Service>(Id::new(&task.service_id)).is_none() {
                 remove(&task, plan);
+                if let Some(heir) = heir(view, &task) {
+                    check(&heir.id, slot_in(heir, &task));
+                }
             } else if let Some(tracked) = self.tracked.get(&task.service_id) {
                 check(&task.service_id, tracked.slot_of(&task));
                 if tracked.has_lower_limit && !task.node_id.is_empty() {

@@ -1,4 +1,4 @@
-//! What the manager notes on a task while its service is updated. A status shows only the last state, so it cannot tell these facts.
+//! What the manager notes on a task, mostly while its service is updated. A status shows only the last state, so it cannot tell these facts.
 //!
 //! A note is a label of the task, with nanoseconds as its value. A further label records the slots of a global update. Engines and Docker's
 //! clients see none of these labels.
@@ -17,14 +17,24 @@ pub enum Note {
     Overdue,
     /// The task ended together with its engine, at an unknown time. The value is zero.
     EngineRestarted,
+    /// The task was told to stop, because its node no longer suits it. The value is zero.
+    Evicted,
 }
 
 impl Note {
+    const ALL: [Self; 4] = [
+        Self::Ran,
+        Self::Overdue,
+        Self::EngineRestarted,
+        Self::Evicted,
+    ];
+
     const fn label(self) -> &'static str {
         match self {
             Self::Ran => reserved::RAN_LABEL,
             Self::Overdue => reserved::OVERDUE_LABEL,
             Self::EngineRestarted => reserved::ENGINE_RESTARTED_LABEL,
+            Self::Evicted => reserved::EVICTED_LABEL,
         }
     }
 
@@ -48,7 +58,7 @@ impl Note {
 #[must_use]
 pub fn without_notes(annotations: Option<&Annotations>) -> Option<Annotations> {
     let mut annotations = annotations?.clone();
-    for note in [Note::Ran, Note::Overdue, Note::EngineRestarted] {
+    for note in Note::ALL {
         annotations.labels.remove(note.label());
     }
     annotations.labels.remove(reserved::UPDATE_LABEL);
@@ -62,11 +72,12 @@ mod tests {
     #[test]
     fn stored_notes_are_read_and_hidden() {
         let stored = r#"{"annotations": {"labels": {
-            "statehouse.ran": "5000000000", "statehouse.overdue": "60000000000", "statehouse.engine-restarted": "0"
+            "statehouse.ran": "5000000000", "statehouse.overdue": "60000000000", "statehouse.engine-restarted": "0",
+            "statehouse.evicted": "0"
         }}}"#;
         let task: Task = serde_json::from_str(stored).unwrap();
-        let notes = [Note::Ran, Note::Overdue, Note::EngineRestarted].map(|note| note.of(&task));
-        assert_eq!(notes, [5, 60, 0].map(|it| Some(Duration::from_secs(it))));
+        let notes = Note::ALL.map(|note| note.of(&task));
+        assert_eq!(notes, [5, 60, 0, 0].map(|it| Some(Duration::from_secs(it))));
         assert_eq!(without_notes(task.annotations.as_ref()), None);
     }
 }

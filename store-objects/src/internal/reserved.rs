@@ -21,6 +21,7 @@ pub const SEARCHING_LABEL: &str = "statehouse.searching";
 pub const RAN_LABEL: &str = "statehouse.ran";
 pub const OVERDUE_LABEL: &str = "statehouse.overdue";
 pub const ENGINE_RESTARTED_LABEL: &str = "statehouse.engine-restarted";
+pub const EVICTED_LABEL: &str = "statehouse.evicted";
 pub const UPDATE_LABEL: &str = "statehouse.update";
 
 // The beginning of the ID and the name of an extension.

@@ -1,6 +1,7 @@
 //! Applies an update to a service.
 
 use std::mem;
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use controlapi_rules::Invalid;
@@ -23,6 +24,8 @@ use crate::refusal::Refusal;
 pub(super) struct Change {
     /// The version that the update is based on.
     pub(super) seen: Version,
+    /// The service in that version, if it was written since.
+    pub(super) read: Option<Arc<Service>>,
     pub(super) spec: Shared<ServiceSpec>,
     /// See [`Rollback`].
     pub(super) rollback: i32,
@@ -41,7 +44,8 @@ impl Change {
         let empty = ServiceSpec::default();
         self.check(state, &stored.id, stored.spec.as_deref().unwrap_or(&empty))?;
         let mut service = stored.clone();
-        service.meta.get_or_insert_default().version = Some(self.seen);
+        let seen = self.base(stored);
+        service.meta.get_or_insert_default().version = Some(seen);
         if let Some(job) = &mut service.job_status {
             job.job_iteration.get_or_insert_default().index += 1;
             job.last_execution = Some(self.now.into());
@@ -54,11 +58,22 @@ impl Change {
                 stored.spec.as_deref().unwrap_or(&empty),
             )?;
             let spec = credentials::restored(&self.spec, stored)?;
-            update_spec_at(state, &mut service, &spec, self.seen, self.now);
+            update_spec_at(state, &mut service, &spec, seen, self.now);
             drop_previous_if_full(&mut service, bytes_max)?;
         }
         checks::ingress(state, service.spec.as_deref().unwrap_or(&empty))?;
         Ok(service)
+    }
+
+    /// Returns the version that the update continues. The manager's own writes, as of the update's status, are no conflict.
+    fn base(&self, stored: &Service) -> Version {
+        // Each request gives the spec a version, even if it changes nothing.
+        let is_unchanged =
+            |read: &Service| read.spec_version == stored.spec_version && read.spec == stored.spec;
+        let current = stored.meta.and_then(|meta| meta.version);
+        current
+            .filter(|_| self.read.as_deref().is_some_and(is_unchanged))
+            .unwrap_or(self.seen)
     }
 
     fn check(
@@ -183,6 +198,7 @@ mod tests {
         };
         let mut change = Change {
             seen: Version::default(),
+            read: None,
             spec: Shared::new(serde_json::from_str(r#"{"task": {"forceUpdate": 1}}"#).unwrap()),
             rollback: Rollback::None.into(),
             now: SystemTime::UNIX_EPOCH,

@@ -1,8 +1,9 @@
 //! What a document leaves out. The mapping reads a missing field as zero, so only the text can tell.
 
 use serde_json::Value;
-use store_objects::defaults;
 use store_objects::wire::{ClusterSpec, ServiceSpec};
+
+use crate::omitted;
 
 /// Returns the stored spec of a cluster with the fields that a document names. `wanted` is what was read from its text, `written`.
 pub(super) fn merged(
@@ -42,22 +43,32 @@ fn camel_case(name: &str) -> String {
     letters.filter(|letter| *letter != '_').collect()
 }
 
-/// Gives the fields that the policies of a service leave out their defaults. The other fields of a policy have zero as their default.
-pub(super) fn complete_policies(spec: &mut ServiceSpec, written: &Value) {
-    for (name, policy) in [
-        ("update", &mut spec.update),
-        ("rollback", &mut spec.rollback),
-    ] {
-        if let Some(policy) = policy
-            && written[name]["parallelism"].is_null()
-        {
-            policy.parallelism = defaults::update().parallelism;
+/// Returns the spec of a service with the defaults of the fields that its text, `written`, leaves out.
+pub(super) fn completed(spec: &ServiceSpec, written: &Value) -> serde_json::Result<ServiceSpec> {
+    let mut spec = serde_json::to_value(spec)?;
+    complete(&mut spec, "spec", written);
+    serde_json::from_value(spec)
+}
+
+/// `value` is that of the field `name`.
+fn complete(value: &mut Value, name: &str, written: &Value) {
+    if let (Value::Array(items), Value::Array(written)) = (&mut *value, written) {
+        for (item, written) in items.iter_mut().zip(written) {
+            complete(item, name, written);
         }
-    }
-    if let Some(policy) = spec.task.as_mut().and_then(|task| task.restart.as_mut())
-        && written["task"]["restart"]["condition"].is_null()
-    {
-        policy.condition = defaults::restart().condition;
+    } else if let (true, Value::Object(written)) = (value.is_object(), written) {
+        let given = written.iter().filter(|(_, it)| !it.is_null());
+        let given: Vec<_> = given.map(|(name, it)| (camel_case(name), it)).collect();
+        for (name, written) in &given {
+            if let Some(part) = value.get_mut(name) {
+                complete(part, name, written);
+            }
+        }
+        for field in omitted::fields_of(name) {
+            if given.iter().all(|(name, _)| name != field.name) {
+                value[field.name] = (field.default)(value);
+            }
+        }
     }
 }
 
@@ -70,9 +81,8 @@ mod tests {
     use crate::{files, output};
 
     fn read(text: &str) -> ServiceSpec {
-        let mut spec = files::yaml(text.as_bytes()).unwrap();
-        complete_policies(&mut spec, &files::yaml(text.as_bytes()).unwrap());
-        spec
+        let spec = files::yaml(text.as_bytes()).unwrap();
+        completed(&spec, &files::yaml(text.as_bytes()).unwrap()).unwrap()
     }
 
     /// Regression: a delay alone meant "never restart", and "all tasks at once".
@@ -95,16 +105,51 @@ mod tests {
         }
     }
 
+    /// Regression: a job without numbers ran nothing and counted as complete, and a volume became a bind mount.
+    #[test]
+    fn modes_and_mounts_get_the_defaults_of_the_flags() {
+        for (short, long) in [
+            ("replicated: {}", "replicated: {replicas: 1}"),
+            (
+                "replicatedJob: {}",
+                "replicatedJob: {maxConcurrent: 1, totalCompletions: 1}",
+            ),
+            (
+                "replicated_job: {total_completions: 2}",
+                "replicatedJob: {maxConcurrent: 2, totalCompletions: 2}",
+            ),
+            (
+                "replicatedJob: {maxConcurrent: 3}",
+                "replicatedJob: {maxConcurrent: 3, totalCompletions: 3}",
+            ),
+            (
+                "task: {container: {mounts: [{source: data}, {source: /srv}, {target: /tmp}]}}",
+                "task: {container: {mounts: [{type: VOLUME, source: data}, {type: BIND, source: /srv}, {type: VOLUME, target: /tmp}]}}",
+            ),
+        ] {
+            assert_eq!(
+                read(short),
+                files::yaml(long.as_bytes()).unwrap(),
+                "{short}"
+            );
+        }
+    }
+
     #[test]
     fn a_printed_spec_is_applied_as_it_is() {
-        let spec = read(
+        for text in [
             "{task: {restart: {condition: NONE}}, update: {parallelism: 0}, rollback: {parallelism: 0}}",
-        );
-        for printed in [
-            output::yaml(&spec).unwrap(),
-            output::json_of::<Service>(&spec).unwrap(),
+            "{replicated: {replicas: 0}, task: {container: {mounts: [{type: BIND, source: data}]}}}",
+            "replicatedJob: {maxConcurrent: 0, totalCompletions: 0}",
         ] {
-            assert_eq!(read(&printed), spec, "{printed}");
+            let spec = read(text);
+            assert_eq!(spec, files::yaml(text.as_bytes()).unwrap());
+            for printed in [
+                output::yaml(&spec).unwrap(),
+                output::json_of::<Service>(&spec).unwrap(),
+            ] {
+                assert_eq!(read(&printed), spec, "{printed}");
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Prints objects so that `apply` reads the same specs again.
 //!
-//! A policy states a zero that protobuf's mapping leaves out, if `apply` would give that field another default. In YAML, file modes are
+//! A spec states a zero that protobuf's mapping leaves out, if `apply` would give that field another default. In YAML, file modes are
 //! octal text. JSON keeps the numbers of the mapping.
 
 use std::fmt;
@@ -8,6 +8,8 @@ use std::fmt;
 use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
+
+use crate::omitted;
 
 /// A value in JSON that keeps the order of its fields.
 pub(super) enum Node {
@@ -17,7 +19,7 @@ pub(super) enum Node {
 }
 
 impl Node {
-    /// Returns a value whose policies state their zeros.
+    /// Returns a value whose specs state their zeros.
     pub(super) fn of<T: Serialize + ?Sized>(value: &T) -> Result<Self, serde_json::Error> {
         serde_json::from_str(&serde_json::to_string(value)?)
     }
@@ -40,17 +42,19 @@ impl Node {
         }
     }
 
-    /// Adds the first field of a policy, if this is the value of a field with such a name.
-    fn state_zero(&mut self, name: &str) {
-        let (field, zero) = match name {
-            "restart" => ("condition", "NONE"),
-            "update" | "rollback" => ("parallelism", "0"),
-            _ => return,
-        };
-        if let Self::Map(fields) = self
-            && fields.iter().all(|(name, _)| name != field)
-        {
-            fields.insert(0, (field.to_owned(), Self::Leaf(zero.into())));
+    /// Adds the zeros that `apply` would replace, if this is the value of a field with this name.
+    fn state_zeros(&mut self, name: &str) {
+        match self {
+            Self::Map(fields) => {
+                for omitted in omitted::fields_of(name) {
+                    if fields.iter().all(|(name, _)| name != omitted.name) {
+                        let zero = Self::Leaf(omitted.zero.into());
+                        fields.insert(0, (omitted.name.to_owned(), zero));
+                    }
+                }
+            }
+            Self::List(items) => items.iter_mut().for_each(|item| item.state_zeros(name)),
+            Self::Leaf(_) => {}
         }
     }
 }
@@ -113,7 +117,7 @@ impl<'de> Visitor<'de> for NodeVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Node, A::Error> {
         let mut fields = Vec::new();
         while let Some((name, mut value)) = map.next_entry::<String, Node>()? {
-            value.state_zero(&name);
+            value.state_zeros(&name);
             fields.push((name, value));
         }
         Ok(Node::Map(fields))

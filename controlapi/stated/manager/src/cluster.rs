@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +41,8 @@ pub struct Cluster {
     /// The node and the address of this manager, if it is the only one.
     alone: (String, String),
     member: Option<Member>,
+    /// The configuration file from which this manager has its join token.
+    token_file: Option<Arc<Path>>,
 }
 
 /// The log that the managers share, as this one sees it.
@@ -112,6 +115,7 @@ impl Cluster {
         let leadership = log.leadership();
         let cluster = Self {
             alone: Default::default(),
+            token_file: None,
             member: Some(Member {
                 log,
                 tls,
@@ -122,6 +126,19 @@ impl Cluster {
         };
         cluster.choose_address();
         cluster
+    }
+
+    /// Names the file that has this manager's join token.
+    #[must_use]
+    pub fn with_token_file(mut self, path: Option<&Path>) -> Self {
+        self.token_file = path.map(Arc::from);
+        self
+    }
+
+    /// Returns what to tell the operator if all users can read that file.
+    #[must_use]
+    pub fn token_problem(&self) -> Option<String> {
+        crate::token_file::problem(self.token_file.as_ref()?)
     }
 
     /// Adapts what this manager advertises to the addresses that its machine has now.
@@ -144,6 +161,7 @@ impl Cluster {
     /// Returns a cluster with a single manager whose log is its own.
     pub const fn alone(node: String, address: String) -> Self {
         Self {
+            token_file: None,
             alone: (node, address),
             member: None,
         }

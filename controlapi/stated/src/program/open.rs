@@ -165,7 +165,11 @@ pub(super) fn member(
     }
     let is_member = !member.members().is_empty();
     let advertised = advertised(settings, remote, runtime)?;
-    let cluster = Cluster::of(Arc::clone(&member), tls.clone(), advertised);
+    let cluster = Cluster::of(Arc::clone(&member), tls.clone(), advertised)
+        .with_token_file(settings.token_file());
+    if let Some(problem) = cluster.token_problem() {
+        tracing::warn!("{problem}");
+    }
     let autolock = Autolock::new(&store, vault, Log::Shared(Arc::clone(&member)));
     let manager = Manager::new(store.clone(), cluster, Some(autolock));
     match settings.join.as_deref() {

@@ -298,6 +298,23 @@ fn the_secrets_of_the_previous_spec_count() {
     );
 }
 
+/// Regression: a mistyped value stopped a global service without a word.
+#[test]
+fn a_global_service_that_no_node_suits_gets_a_warning() {
+    let terminal = Terminal::open();
+    let created = terminal.run("service create -d --mode global --name agent app");
+    assert_eq!((created.code, &*created.err), (0, ""));
+    let updated = terminal.run("service update -d --constraint-add node.hostname==rpl agent");
+    assert!(
+        updated
+            .err
+            .contains("no node meets `node.hostname==rpl`"),
+        "{updated:?}"
+    );
+    let (_, refusal) = terminal.fails("service update -d --constraint-add off==1 agent");
+    assert!(refusal.contains("`node.labels.off==1`"), "{refusal}");
+}
+
 #[test]
 fn registry_credentials_are_kept_but_never_shown() {
     let terminal = Terminal::open();
@@ -336,6 +353,14 @@ fn registry_credentials_are_kept_but_never_shown() {
             "{shown}"
         );
     }
+    // Regression: a file that left them out dropped them.
+    let file = "{kind: service, spec: {annotations: {name: web}, replicated: {}, task: {container: {image: r.example/app}}}}";
+    assert_eq!(terminal.run_with("apply -f -", file).code, 0);
+    let spec = &terminal.json("service inspect web")["spec"];
+    assert_eq!(
+        spec["task"]["container"]["pullOptions"]["registryAuth"],
+        "<redacted>"
+    );
     // Regression: without a login for the new registry, the credentials of the old one went there.
     assert_eq!(
         with_auth("service update --with-registry-auth --image other.example/app web")

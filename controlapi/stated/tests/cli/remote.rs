@@ -1,10 +1,11 @@
 //! `statectl` on another machine.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 
-use stated_testing::Stated;
+use stated_testing::{Stated, command, socket_in, until_blocking};
 
-use crate::statectl::Terminal;
+use crate::statectl::{Ended, Terminal};
 
 fn with_remote_port() -> Terminal {
     let directory = tempfile::tempdir().unwrap();
@@ -62,6 +63,45 @@ fn a_restore_keeps_the_present_access() {
     assert_eq!(keys(), before);
     terminal.ok("node rm newer");
     assert!(!works(&newer));
+}
+
+#[test]
+fn a_token_that_all_users_can_read_is_refused_for_a_join_and_is_a_problem_afterwards() {
+    let first = with_remote_port();
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("stated.toml");
+    let text = format!(
+        "listen-remote = \"127.0.0.1:0\"\njoin = \"{}\"\ntoken = \"{}\"",
+        first.server.remote(),
+        first.ok("cluster join-token -q manager").trim()
+    );
+    fs::write(&file, text).unwrap();
+    let set_mode = |mode| fs::set_permissions(&file, Permissions::from_mode(mode)).unwrap();
+    let socket = socket_in(directory.path());
+    let stated = || {
+        let mut stated = command(&directory.path().join("state"), &socket);
+        stated.arg("--config").arg(&file);
+        stated
+    };
+    set_mode(0o644);
+    let refused = Ended::of(&mut stated(), "");
+    assert!(
+        refused.code != 0 && refused.err.contains("`chmod o-r`"),
+        "{refused:?}"
+    );
+
+    set_mode(0o600);
+    let server = Stated::start_by(stated(), socket.clone());
+    let has_problem = || {
+        let status = first.run("cluster status");
+        (status.out + &status.err).contains("can read the join token")
+    };
+    set_mode(0o644);
+    until_blocking("the problem shows", has_problem);
+    drop(server);
+    let _server = Stated::start_by(stated(), socket.clone());
+    set_mode(0o600);
+    assert!(!has_problem());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::json;
 use stated_testing::{Need, Stated, skip};
 
-use crate::statectl::{Terminal, statectl};
+use crate::statectl::{Running, Terminal, statectl};
 
 #[test]
 fn a_checkpoint_can_be_restored() {
@@ -161,13 +161,24 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
     );
     terminal.ok(&format!("restore --dry-run -i {dir}/identity {dir}/sealed"));
 
-    // A nightly job keeps one earlier file, which it cannot read.
-    for _ in 0..3 {
-        let former = fs::read(format!("{dir}/sealed")).unwrap();
-        terminal.ok(&format!("save -r {public} {dir}/sealed"));
-        assert_eq!(fs::read(format!("{dir}/sealed.previous")).unwrap(), former);
-    }
-    assert_eq!(files_like(&terminal, "sealed"), 2);
+    // Regression: two nights of a new, empty cluster replaced all backups of the lost one.
+    let nights = |terminal: &Terminal| {
+        for _ in 0..3 {
+            terminal.ok(&format!("save -r {public} {dir}/nightly"));
+        }
+        fs::read(format!("{dir}/nightly")).unwrap()
+    };
+    let is_kept = |content: &Vec<u8>| {
+        let mut files = fs::read_dir(terminal.directory.path()).unwrap();
+        files.any(|it| fs::read(it.unwrap().path()).is_ok_and(|it| it == *content))
+    };
+    let lost = nights(&terminal);
+    assert_eq!(files_like(&terminal, "nightly"), 2, "with its position");
+    let unknown = nights(&Terminal::open());
+    fs::remove_file(format!("{dir}/nightly.position")).unwrap();
+    nights(&terminal);
+    assert!(is_kept(&lost) && is_kept(&unknown));
+    assert_eq!(files_like(&terminal, "nightly"), 4);
 
     let rotated = terminal.ok("cluster rotate-unlock-key");
     let restore = format!("restore -y -i {dir}/identity {dir}/sealed");
@@ -182,6 +193,18 @@ fn autolock_shows_its_key_and_backups_can_be_sealed() {
     let restored = other.run(&restore).err;
     assert!(restored.contains("that of the backup"), "{restored}");
     assert_eq!(other.ok("cluster unlock-key -q"), key);
+}
+
+#[test]
+fn a_restore_shows_its_dry_run_before_it_asks() {
+    let terminal = Terminal::open();
+    let file = terminal.directory.path().join("saved");
+    terminal.ok(&format!("save {}", file.display()));
+    terminal.run_with("config create newer -", "1");
+    let mut restore = statectl(terminal.server.socket());
+    restore.arg("restore").arg(file);
+    Running::on_terminal(restore).wait_for("warning: the restore removes these configs: newer");
+    terminal.ok("config inspect newer");
 }
 
 fn files_like(terminal: &Terminal, prefix: &str) -> usize {

@@ -32,7 +32,7 @@ pub fn save_as<T>(
     save(path, position_of, Sealed::Refuse, write)
 }
 
-/// Like [`save_as`], for a caller that seals its backups with `age`. A former file of that kind takes the place of `PATH.previous`.
+/// Like [`save_as`], for a caller that seals its backups with `age`. `position_of` also gets a former file of that kind.
 ///
 /// # Errors
 /// Like [`save_as`].
@@ -41,7 +41,7 @@ pub fn save_over_sealed<T>(
     position_of: PositionOf<'_>,
     write: impl FnOnce(&mut dyn Write) -> io::Result<(Epoch, Version, T)>,
 ) -> io::Result<(Option<PathBuf>, T)> {
-    save(path, position_of, Sealed::KeepLast, write)
+    save(path, position_of, Sealed::Compare, write)
 }
 
 fn save<T>(

@@ -1,24 +1,21 @@
 //! Decides what becomes of the file that has the path of a new backup, and carries that out.
 //!
 //! A file is given up only if it is known to have nothing that the new backup lacks. Any other backup gets a second name first, which is
-//! durable before the file loses its path. No such name is ever replaced or removed, except that of a file which `age` has
-//! sealed: it cannot be compared, so each run would otherwise add a file.
+//! durable before the file loses its path. No such name is ever replaced or removed.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::internal::files::basics::if_found;
 use crate::internal::files::basics::lock_patiently;
-use crate::internal::files::basics::{if_found, remove_if_found};
 use crate::internal::files::durable::link_new;
 use crate::internal::files::flush::{flush_dir, unless_refused};
 use crate::{Epoch, Version};
 
 /// The first bytes of a plain backup, and those of an encrypted one.
 const MAGICS: [&[u8]; 2] = [b"STATEHSE", b"STATEBAK"];
-/// The suffix of the last sealed file.
-const PREVIOUS: &str = "previous";
 /// This many bytes of a backup contain its position. An encrypted backup has it in a first part of 256 KiB.
 pub const BEGIN_BYTES: u64 = 1 << 19;
 
@@ -30,8 +27,8 @@ pub type PositionOf<'a> = &'a dyn Fn(&[u8]) -> Option<(Epoch, Version)>;
 pub(super) enum Sealed {
     /// The caller writes no such backups, so the file is something else.
     Refuse,
-    /// It takes the place of `PATH.previous`.
-    KeepLast,
+    /// It is a backup like any other.
+    Compare,
 }
 
 /// Whether `age` has sealed the file that begins with these bytes.
@@ -61,7 +58,7 @@ pub(super) fn read_begin(path: &Path, sealed: Sealed) -> io::Result<Option<Vec<u
     if begin.is_empty() {
         Ok(None)
     } else if MAGICS.iter().any(|magic| begin.starts_with(magic))
-        || (sealed == Sealed::KeepLast && is_sealed(&begin))
+        || (sealed == Sealed::Compare && is_sealed(&begin))
     {
         Ok(Some(begin))
     } else {
@@ -91,10 +88,6 @@ pub(super) fn rotate(
     }
 
     let suffix = match read_begin(path, sealed)? {
-        Some(begin) if is_sealed(&begin) => {
-            remove_if_found(&path.with_added_extension(PREVIOUS))?;
-            Some(PREVIOUS.to_owned())
-        }
         Some(begin) => suffix_to_keep(position_of(&begin), new)?,
         None => None,
     };

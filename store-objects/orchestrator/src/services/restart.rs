@@ -24,6 +24,12 @@ pub(super) fn delay(task: &Task) -> Duration {
     )
 }
 
+/// Whether two tasks of a service run the same release. Scaling and other requests give a service a new version, but no new release.
+pub(super) fn is_same_release(one: &Task, other: &Task) -> bool {
+    let specs = one.spec.as_ref().zip(other.spec.as_ref());
+    one.spec_version == other.spec_version || specs.is_some_and(|(a, b)| is_same_task(a, b))
+}
+
 /// Whether the restart policy allows another task after `ended`. `tasks` are those of the slot, oldest first.
 ///
 /// A task of another release, and a task that stayed up for the policy's window, reset the number of attempts.
@@ -46,20 +52,11 @@ pub(super) fn is_allowed(tasks: &[&Task], ended: &Task, is_job: bool) -> bool {
         !window.is_zero()
             && reached(task) >= after(created(task), delay(task).saturating_add(window))
     };
-    // Scaling and other requests give a service a new version, but its tasks no new attempts.
-    let is_same_release = |task: &Task| {
-        task.spec_version == ended.spec_version
-            || task
-                .spec
-                .as_ref()
-                .zip(ended.spec.as_ref())
-                .is_some_and(|(a, b)| is_same_task(a, b))
-    };
     let failures = tasks
         .iter()
         .rev()
         .skip_while(|task| task.id != ended.id)
-        .take_while(|task| is_same_release(task))
+        .take_while(|task| is_same_release(task, ended))
         .filter(|task| ended_by_itself(task))
         .take_while(|task| !stayed_up(task))
         .count();

@@ -32,7 +32,7 @@ pub(super) struct Slot<'a> {
     pub(super) check_at: Option<SystemTime>,
     /// The outdated task that serves the slot until a successor takes over.
     old: Option<&'a Task>,
-    /// The tasks that were removed from the slot, or belong to an earlier run of a job, and may still run.
+    /// The tasks that may still run, although they were removed from the slot, or belong to an earlier run of a job or a removed service.
     pub(super) leaving: Vec<&'a Task>,
 }
 
@@ -58,7 +58,11 @@ impl<'a> Slot<'a> {
     pub(super) fn assess(target: &Target<'a>, key: &SlotKey, mut tasks: Vec<&'a Task>) -> Self {
         count_step();
         tasks.sort_by(|a, b| (created(a), &a.id).cmp(&(created(b), &b.id)));
-        let has_left = |task: &mut &Task| task.desired_state >= REMOVE || target.is_past(task);
+        let has_left = |task: &mut &Task| {
+            task.desired_state >= REMOVE
+                || target.is_past(task)
+                || task.service_id != target.service.id
+        };
         let left = tasks.extract_if(.., has_left);
         let leaving = left.filter(|task| is_placed(target, task)).collect();
         let mut slot = Self {
@@ -197,8 +201,10 @@ impl<'a> Slot<'a> {
     pub(super) fn restart_delay(&self, target: &Target<'_>, task: &Task) -> Option<Duration> {
         let mut older = self.tasks.iter().rev().skip_while(|it| it.id != task.id);
         let previous = older.nth(1)?;
-        (ended_by_itself(previous) && !target.is_outdated(previous))
-            .then(|| restart::delay(previous))
+        // A restart keeps its delay when an update overtakes it. Otherwise the old release would run once more, out of turn.
+        let is_restart = !target.is_outdated(previous)
+            || (target.is_outdated(task) && restart::is_same_release(previous, task));
+        (ended_by_itself(previous) && is_restart).then(|| restart::delay(previous))
     }
 
     /// Stops a task on a drained or lost node, unless its successor is starting, or has yet to ask for a node.

@@ -1,11 +1,13 @@
 //! The slots of a service that one plan looks at.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use store_core::Query;
 use store_objects::wire::{Node, Task};
 use store_objects::{Id, task};
 
+use super::inherited::Inherited;
 use super::slot::Slot;
 use super::target::Target;
 use crate::slot_key::{SlotKey, is_per_node};
@@ -20,6 +22,7 @@ pub(super) struct Slots<'a> {
     pub(super) past: Vec<&'a Task>,
     /// Whether all other slots are empty.
     pub(super) is_whole: bool,
+    pub(super) inherited: Arc<Inherited>,
 }
 
 impl<'a> Slots<'a> {
@@ -41,6 +44,11 @@ impl<'a> Slots<'a> {
                 slot.push(task);
             }
         }
+        let inherited = Arc::new(Inherited::find(target));
+        for key in inherited.slots() {
+            let slot = by_slot.entry(key.clone()).or_default();
+            slot.extend(inherited.of(target.view, key));
+        }
         let assessed = by_slot.into_iter().map(|(key, tasks)| {
             let slot = Slot::assess(target, &key, tasks);
             (key, slot)
@@ -50,16 +58,22 @@ impl<'a> Slots<'a> {
             assessed: assessed.collect(),
             past,
             is_whole: true,
+            inherited,
         }
     }
 
     /// Assesses the slots with these keys.
-    pub(super) fn some(target: &'a Target<'a>, keys: impl Iterator<Item = SlotKey>) -> Self {
+    pub(super) fn some(
+        target: &'a Target<'a>,
+        inherited: Arc<Inherited>,
+        keys: impl Iterator<Item = SlotKey>,
+    ) -> Self {
         let mut slots = Self {
             target,
             assessed: BTreeMap::new(),
             past: Vec::new(),
             is_whole: false,
+            inherited,
         };
         keys.for_each(|key| _ = slots.get(&key));
         slots
@@ -75,6 +89,7 @@ impl<'a> Slots<'a> {
                 tasks.extend(stored.map(|task| &**task));
                 self.past
                     .extend(tasks.iter().filter(|task| target.is_past(task)));
+                tasks.extend(self.inherited.of(target.view, key));
             }
             Slot::assess(target, key, tasks)
         })

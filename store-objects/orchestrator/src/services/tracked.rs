@@ -10,6 +10,7 @@ use store_objects::wire::service_spec::Mode;
 use store_objects::wire::{Service, Task};
 use store_specs::predates_limit;
 
+use super::inherited::Inherited;
 use super::replicas::{self, Occupancy};
 use super::rollout::Rollout;
 use super::slot::{Content, Slot, retire};
@@ -25,6 +26,7 @@ pub(super) struct Tracked {
     /// The service at the last check of all slots.
     pub(super) service: Arc<Service>,
     occupancy: Occupancy,
+    inherited: Arc<Inherited>,
     pub(super) rollout: Option<Rollout>,
     /// The slots whose new task was planned, but not seen yet. The next check includes them, because the plan may have failed.
     pub(super) planned: BTreeSet<SlotKey>,
@@ -44,6 +46,7 @@ impl Tracked {
         Self {
             service: Arc::clone(service),
             occupancy: Occupancy::default(),
+            inherited: Arc::default(),
             rollout: None,
             planned: BTreeSet::new(),
             has_lower_limit: false,
@@ -71,6 +74,7 @@ impl Tracked {
     /// Checks all slots, and summarises them anew.
     pub(super) fn check_all(&mut self, target: &Target<'_>, plan: &mut Plan) -> Timers {
         let slots = Slots::all(target);
+        self.inherited = Arc::clone(&slots.inherited);
         self.planned.clear();
         self.occupancy = Occupancy::default();
         self.occupancy.note(&slots);
@@ -91,7 +95,8 @@ impl Tracked {
         plan: &mut Plan,
     ) -> Timers {
         target.roomy.replace(take(&mut self.roomy));
-        let slots = Slots::some(target, keys.into_iter().chain(take(&mut self.planned)));
+        let keys = keys.into_iter().chain(take(&mut self.planned));
+        let slots = Slots::some(target, Arc::clone(&self.inherited), keys);
         self.occupancy.note(&slots);
         let is_outdated = |slot: &Slot<'_>| matches!(slot.content, Content::Outdated);
         let may_begin = self.rollout.is_none() && !target.is_paused();

@@ -1,9 +1,10 @@
 //! Scheduler, allocator and enforcer: where tasks go, and why they wait.
 
 use crate::support::*;
+use store_objects::internal::notes::Note;
 use store_objects::pairing;
 use store_objects::phrases::MANAGER_ABSENT;
-use store_objects::wire::TaskState::{Assigned, New, Pending, Rejected, Shutdown};
+use store_objects::wire::TaskState::{Assigned, New, Pending, Rejected, Running, Shutdown};
 use store_objects::wire::generic_resource::Resource;
 use store_objects::wire::node_spec::Availability;
 use store_objects::wire::node_status::State;
@@ -12,7 +13,7 @@ use store_objects::wire::port_config::PublishMode;
 use store_objects::wire::{
     Annotations, DiscreteGenericResource, Driver, GenericResource, Mount, NamedGenericResource,
     Network, NetworkAttachmentConfig, NetworkSpec, Node, NodeDescription, Placement,
-    PlacementPreference, Platform, PortConfig, Resources, Service, SpreadOver, Task, TaskSpec,
+    PlacementPreference, Platform, PortConfig, Resources, Service, SpreadOver, TaskSpec,
 };
 
 /// Returns the number of wanted tasks on each node.
@@ -428,7 +429,7 @@ fn tasks_join_networks_of_the_node_and_wait_for_others() {
 }
 
 #[test]
-fn tasks_that_no_longer_suit_their_node_are_rejected() {
+fn tasks_that_no_longer_suit_their_node_are_stopped() {
     let mut cluster = Cluster::new(&[]);
     cluster.create(with_resources("n1", memory(1_000)));
     cluster.create(with_task(replicated("a", 2), reserve(memory(400))));
@@ -438,16 +439,9 @@ fn tasks_that_no_longer_suit_their_node_are_rejected() {
     });
     cluster.settle();
     let tasks = cluster.tasks("a");
-    let rejected: Vec<&Task> = tasks
-        .iter()
-        .map(|task| &**task)
-        .filter(|task| state(task) == Rejected)
-        .collect();
-    assert_eq!(rejected.len(), 1);
-    assert_eq!(
-        err(rejected[0]),
-        "assigned node no longer meets constraints"
-    );
+    let evicted = tasks.iter().filter(|task| Note::Evicted.of(task).is_some());
+    let states: Vec<_> = evicted.map(|task| (state(task), desired(task))).collect();
+    assert_eq!(states, [(Running, Shutdown)]);
     let waiting = cluster
         .wanted("a")
         .into_iter()

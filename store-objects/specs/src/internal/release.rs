@@ -15,7 +15,7 @@ use crate::internal::slot_key::{SlotKey, is_per_node};
 use crate::internal::task_times::{after, created, duration, reached, time};
 use crate::outdated::SpecCheck;
 
-/// Message of a task whose node no longer suits it. Such a task has not ended by itself.
+/// Message of a task that the manager has rejected in place of its node, as `SwarmKit` and release 0.3 do. It has not ended by itself.
 pub const REJECTED_BY_ENFORCER: &str = "task rejected by constraint enforcer";
 
 /// A request reads at most this many slots, because other writers wait meanwhile: about 8 µs for a slot with its history.

@@ -244,8 +244,8 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "each request gives a slot all restart attempts again",
         file: "store-objects/orchestrator/src/services/restart.rs",
-        original: "is_same_release(task))",
-        replacement: "if BUG { task.spec_version == ended.spec_version } else { is_same_release(task) })",
+        original: "is_same_release(task, ended))",
+        replacement: "if BUG { task.spec_version == ended.spec_version } else { is_same_release(task, ended) })",
     },
 ];
 

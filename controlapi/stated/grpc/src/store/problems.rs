@@ -55,6 +55,7 @@ pub(super) fn own(store: &Store<Orchestration>, cluster: &Cluster) -> Vec<String
         .iter()
         .filter(needs_line)
         .map(describe_problem)
+        .chain(cluster.token_problem())
         .collect()
 }
 

@@ -1,12 +1,13 @@
 //! Reads the settings, and checks that each option has the others that it needs.
 
 use std::ffi::OsString;
+use std::path::Path;
 
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory as _, FromArgMatches as _, Id, Parser as _};
 use controlapi_authority::is_token_of;
-use stated_manager::certificate_file;
+use stated_manager::{certificate_file, token_file};
 
 use super::file::{self, Places};
 use super::{LISTEN_REMOTE, POOL_OPTIONS, Settings};
@@ -62,14 +63,34 @@ impl Settings {
             .check()
             .map_err(|problem| fail(ErrorKind::InvalidValue, &problem, &POOL_OPTIONS))?;
         settings.places = places;
-        Ok(settings)
+        // A manager that has joined must start, so it only reports the problem.
+        let is_check = matches!(settings.command, Some(Command::Config(_)));
+        let would_join = settings.join.is_some() && !settings.is_manager();
+        match settings.token_file().and_then(token_file::problem) {
+            Some(problem) if is_check || would_join => {
+                Err(Self::command().error(ErrorKind::InvalidValue, problem))
+            }
+            _ => Ok(settings),
+        }
+    }
+
+    /// Returns the configuration file if the join token comes from it.
+    pub(in crate::program) fn token_file(&self) -> Option<&Path> {
+        let token = self
+            .token
+            .as_ref()
+            .filter(|_| self.places.0.contains_key("token"))?;
+        is_token_of(token, &[]).and(self.config.as_deref())
+    }
+
+    fn is_manager(&self) -> bool {
+        self.state_dir()
+            .is_ok_and(|dir| certificate_file::path_in(&dir).exists())
     }
 
     /// Fails if an option needs another one.
     fn check_needs(&self, places: &Places) -> Result<(), clap::Error> {
-        let is_manager = self
-            .state_dir()
-            .is_ok_and(|dir| certificate_file::path_in(&dir).exists());
+        let is_manager = self.is_manager();
         let is_token = |text: &str| is_token_of(text, &[]).is_some();
         for (option, is_given, needed, is_there) in [
             (

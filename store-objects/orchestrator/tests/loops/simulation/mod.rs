@@ -21,6 +21,7 @@ mod releases;
 mod scarcity;
 mod sizes;
 mod stories;
+mod successors;
 mod summaries;
 mod users;
 mod workers;

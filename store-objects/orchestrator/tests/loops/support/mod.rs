@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 use std::{iter, mem};
 
-use orchestrator::{ControlLoop as _, Manager, Plan, commit, update_spec_at};
+use orchestrator::{Change, ControlLoop as _, Manager, Plan, TaskChange, commit, update_spec_at};
 use proposer::Follower;
 use proposer::testing::{Minimal, Random};
 use store_core::{
@@ -258,8 +258,26 @@ impl Cluster {
     fn fill(&mut self, mut plan: Plan) -> bool {
         self.manager.plan(&self.view(), &mut plan);
         self.wake_at = plan.next_wake();
+        self.assert_leaves_ends_to_nodes(&plan);
         commit(&self.store, &plan).unwrap();
         !plan.is_empty()
+    }
+
+    /// Only its node reports that an assigned task has ended, and the task stays until then.
+    fn assert_leaves_ends_to_nodes(&self, plan: &Plan) {
+        let view = self.view();
+        for change in plan.steps().iter().flatten() {
+            if let Change::Delete { task }
+            | Change::Task {
+                task,
+                change: TaskChange::End { .. },
+            } = change
+                && let Some(task) = view.get::<Task>(Id::new(task))
+            {
+                let has_node = view.get::<Node>(Id::new(&task.node_id)).is_some();
+                assert!(!(has_node && task::may_run(task)), "{change:?}");
+            }
+        }
     }
 
     /// Makes a plan, but fails after some of its steps. Another leader takes over.

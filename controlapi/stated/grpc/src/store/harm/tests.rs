@@ -166,7 +166,11 @@ impl Swarm {
             let (node, is_revoked) = (view.get::<Node>(Id::new(&id)), is_revoked(&view, &id));
             assert!(!is_revoked || node.is_none(), "{id} is back");
             let manager = node.filter(|node| is_manager_process(node));
-            (is_revoked, manager.map(|node| is_to_be_worker(node)))
+            (
+                is_revoked,
+                node.is_some(),
+                manager.map(|node| is_to_be_worker(node)),
+            )
         };
         let rights: Vec<_> = nodes.iter().map(rights).collect();
         (cluster.root_ca, cluster.unlock_keys, cluster.spec, rights)
@@ -231,6 +235,28 @@ fn the_nodes_and_containers_that_stop_are_named() {
         ("removes these secrets", "token"),
     ];
     swarm.warns(&saved, &expected);
+}
+
+/// Regression: a restore expelled the newer workers, and deleted the tasks that their successors had to wait for.
+#[test]
+fn a_restore_keeps_the_present_nodes_and_the_tasks_that_may_run() {
+    let swarm = Swarm::new();
+    swarm.engine("old");
+    swarm.service("db", "db");
+    swarm.task("stopping", "db", "old", TaskState::Running);
+    let saved = swarm.save();
+    swarm.engine("new");
+    swarm.task("stopping", "db", "old", TaskState::Shutdown);
+    swarm.task("newer", "db", "new", TaskState::Running);
+    swarm.task("attached", "", "new", TaskState::Running);
+    swarm.restore(&saved);
+    let view = swarm.0.view();
+    assert!(view.get::<Node>(Id::new("new")).is_some());
+    let desired = |id| view.get::<Task>(Id::new(id)).unwrap().desired_state();
+    assert_eq!(
+        ["stopping", "newer", "attached"].map(desired),
+        [TaskState::Shutdown, TaskState::Remove, TaskState::Running]
+    );
 }
 
 /// Regression: the dry run was silent about a drained node that became active, and about a removed service that ran again.

@@ -85,6 +85,14 @@ pub(super) struct World<'a> {
     pub(super) pooler: Option<Pooler>,
 }
 
+impl Drop for World<'_> {
+    fn drop(&mut self) {
+        for machine in self.machines.iter().filter(|_| thread::panicking()) {
+            eprintln!("{}: {:?}", machine.name, machine.problems());
+        }
+    }
+}
+
 /// Stalled commits must not take the whole pool.
 pub(super) fn pooler_of(site: &Site) -> Option<Pooler> {
     site.server.pooler(&site.name, 60)
@@ -241,11 +249,7 @@ impl World<'_> {
             await_problem(machine, "does not allow writes");
             assert_eq!(machine.read(), None, "a read on a read-only server");
         }
-        let end = self.site.sql("select pg_current_wal_flush_lsn()");
-        let has_all = format!("select pg_last_wal_replay_lsn() >= '{end}'");
-        until("the standby", || {
-            (standby.sql(&has_all) == "t").then_some(())
-        });
+        self.await_replay(&standby);
         standby.promote();
         for machine in self.machines {
             machine.spare.switch_to(standby.port());
@@ -259,6 +263,15 @@ impl World<'_> {
             .iter()
             .for_each(|it| it.spare.set(Flow::Refused));
         self.switch_to(standby);
+    }
+
+    /// Waits until a standby has all that the primary has now.
+    fn await_replay(&self, standby: &PostgresServer) {
+        let end = self.site.sql("select pg_current_wal_flush_lsn()");
+        let has_all = format!("select pg_last_wal_replay_lsn() >= '{end}'");
+        until("the standby", || {
+            (standby.sql(&has_all) == "t").then_some(())
+        });
     }
 
     fn lose_standby(&self) {
@@ -418,7 +431,10 @@ impl World<'_> {
     /// The last leader survives, and the lag is within the limits. So no acknowledged write may be lost, and no read may lack one.
     fn repair_writes(&mut self) {
         let standby = self.site.server.standby("lagging");
+        // A server that lacks a row from before its start looks like a restored backup, and gets no repair.
+        self.progress();
         self.history.begin_lag();
+        self.await_replay(&standby);
         standby.promote();
         self.progress();
         self.history.begin_repair();

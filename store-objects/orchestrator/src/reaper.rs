@@ -128,10 +128,14 @@ fn trim<'a>(
     tasks.retain(|task| task.desired_state != REMOVE);
     tasks.sort_by_key(|task| (run(task), created(task)));
     // A task that waits for its start needs its predecessor, which determines the delay.
-    let waiting = tasks.iter().find(|task| task.desired_state == READY);
-    if waiting.is_some_and(|task| !has_ended(task)) {
+    let waits = |task: &Task| task.desired_state == READY && !has_ended(task);
+    let waiting = tasks.iter().rfind(|task| task.desired_state == READY);
+    if tasks.last().is_some_and(|task| waits(task)) {
         return;
     }
+    // An update may have overtaken it.
+    let overtaken = tasks.array_windows().find(|[_, next]| waits(next));
+    let is_needed = |task: &Task| overtaken.is_some_and(|[previous, _]| previous.id == task.id);
     let Some(keep) = tasks.last().and_then(|task| history_limit(task, retention)) else {
         return;
     };
@@ -150,7 +154,8 @@ fn trim<'a>(
     // The verdict of an update is read from the tasks.
     let decisive = LazyCell::new(|| decisive_tasks(view, &tasks).unwrap_or_default());
     let is_decisive = |task: &Task| decisive.iter().flatten().any(|it| it.id == task.id);
-    let ended = oldest.filter(|task| cannot_run(view, task) && !is_decisive(task));
+    let ended =
+        oldest.filter(|task| cannot_run(view, task) && !is_needed(task) && !is_decisive(task));
     ended.for_each(|task| delete(task, plan));
 }
 

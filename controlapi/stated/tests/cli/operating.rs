@@ -306,9 +306,7 @@ fn a_global_service_that_no_node_suits_gets_a_warning() {
     assert_eq!((created.code, &*created.err), (0, ""));
     let updated = terminal.run("service update -d --constraint-add node.hostname==rpl agent");
     assert!(
-        updated
-            .err
-            .contains("no node meets `node.hostname==rpl`"),
+        updated.err.contains("no node meets `node.hostname==rpl`"),
         "{updated:?}"
     );
     let (_, refusal) = terminal.fails("service update -d --constraint-add off==1 agent");

@@ -309,7 +309,9 @@ impl<'a> Slot<'a> {
             let is_prepared = last.desired_state < i32::from(target.goal());
             if has_failed && is_prepared && is_current && target.now < start_at {
                 // Replacing it before it should have started would begin an endless loop without any delay.
-                self.check_at = Some(start_at);
+                self.waits_for(target, start_at);
+                // The old task may be a restart, which then serves until the release works.
+                old.inspect(|old| self.start(target, old));
                 return Content::Current(last);
             }
             // A node event begins no update, so the failure of another release must not make the slot wait for one.
@@ -359,10 +361,8 @@ impl<'a> Slot<'a> {
         let start_at = self
             .start_time(target, task)
             .max(stopped_at.unwrap_or(SystemTime::UNIX_EPOCH));
-        if target.now >= start_at {
+        if !self.waits_for(target, start_at) {
             self.steps.push(vec![desire(task, target.goal())]);
-        } else {
-            self.check_at = Some(start_at);
         }
     }
 

@@ -7,8 +7,11 @@ use std::time::{Duration, SystemTime};
 
 use proposer::testing::{Random, for_each_seed};
 use store_core::{Query, Read as _, WriteTx};
-use store_objects::wire::TaskState::{Assigned, Failed, Ready, Running, Shutdown};
+use store_objects::wire::TaskState::{
+    Assigned, Complete, Failed, Ready, Rejected, Running, Shutdown,
+};
 use store_objects::wire::node_spec::Availability;
+use store_objects::wire::update_config::UpdateOrder;
 use store_objects::wire::{Service, Task};
 use store_objects::{Id, Orchestration, task};
 use store_specs::internal::restore::keep_tasks;
@@ -234,6 +237,35 @@ impl Story {
     }
 }
 
+#[test]
+fn an_overtaken_restart_starts_in_time_if_the_new_release_is_rejected() {
+    let policy = |delay| restart(store_objects::defaults::restart().condition, delay, 0);
+    let mut cluster = Cluster::new(&["n1"]);
+    cluster.create(with_restart(replicated("web", 1), policy(300 * SECOND)));
+    cluster.obey();
+    cluster.report(&cluster.tasks("web")[0].id, Failed);
+    cluster.obey();
+    cluster.update("web", |spec| {
+        set_image("missing")(spec);
+        spec.task.as_mut().unwrap().restart = Some(policy(5 * SECOND));
+        spec.update
+            .get_or_insert_default()
+            .set_order(UpdateOrder::StartFirst);
+    });
+    for seconds in 0..320 {
+        cluster.obey_except(|task| image(task) == "missing");
+        for task in cluster.wanted("web") {
+            if image(&task) == "missing" && state(&task) == Assigned {
+                cluster.report(&task.id, Rejected);
+            }
+        }
+        assert!(seconds >= 300 || count_running(&cluster, "web") == 0);
+        assert!(cluster.tasks("web").len() < 10, "the history grows");
+        cluster.advance(SECOND);
+    }
+    assert_eq!(count_running(&cluster, "web"), 1);
+}
+
 /// Regression: the update first started the waiting restart of the old release.
 #[test]
 fn an_update_of_a_timer_runs_only_the_new_release() {
@@ -247,7 +279,7 @@ fn an_update_of_a_timer_runs_only_the_new_release() {
         cluster.create(with_restart(service, hourly));
         cluster.obey();
         for task in cluster.tasks("timer") {
-            cluster.report(&task.id, store_objects::wire::TaskState::Complete);
+            cluster.report(&task.id, Complete);
         }
         cluster.obey();
         cluster.advance(10 * SECOND);

@@ -372,11 +372,15 @@ impl Operator {
             state(task) >= Assigned && seen.is(&task.node_id, Active) && seen.suits(&task.node_id)
         };
         let is_full = seen.tasks.iter().filter(is_placed).count() as u64 >= seen.usable_nodes(spec);
+        let misses_node = NODES
+            .iter()
+            .any(|it| seen.suits(it) && !seen.is(it, Active));
         let lacks_node = |task: &Arc<Task>| {
             state(task) == Pending
                 && match seen.replicas() {
                     Some(replicas) => {
-                        seen.usable_nodes(previous) < replicas || starts_first && is_full
+                        seen.usable_nodes(previous) < replicas
+                            || (starts_first || misses_node) && is_full
                     }
                     None => {
                         starts_first

@@ -31,8 +31,8 @@
 //!
 //! # Shutting down
 //!
-//! `Shutdown::on_sigterm` listens for SIGTERM from the moment of its call. [`Service`] then ends its tasks, waits for them until the
-//! deadline, and closes the store. `Shutdown::begun` returns a future for each `stop_on`.
+//! `Shutdown::on_sigterm` listens for SIGTERM and SIGINT from the moment of its call. [`Service`] then ends its tasks, waits for them until
+//! the deadline, and closes the store. `Shutdown::begun` returns a future for each `stop_on`.
 //!
 //! # Errors and limits
 //!

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use store_core::{
     KeyBuf, Kind, Object, Query, Read as _, Schema, Store, TransactionError, UpdateError, WriteTx,
 };
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::failure::Failure;
 
@@ -25,7 +25,8 @@ type Key = Box<[u8]>;
 /// - **A silent agent is declared gone after the timeout,** and a little more: the leader counts rounds of a second. Its next heartbeat
 ///   brings it back.
 /// - **A healthy agent stays present through an election, and through an outage of the log.** A new leader counts from zero. A round counts
-///   only if its linearizable read succeeds, and all counts begin again after a failed one. They stand still while the leader is frozen.
+///   only once an empty transaction and a linearizable read have got through. All counts begin again if these fail, or take half the
+///   timeout. They stand still while the leader is frozen.
 /// - **A heartbeat writes nothing** unless the agent was gone, so an idle fleet adds nothing to the log.
 ///
 /// Nobody can tell a dead agent from one that is cut off. If you give its work to others, the first agent may still be doing it.
@@ -78,7 +79,13 @@ impl<O: Object + Clone + PartialEq> Liveness<O> {
         let mut silence = HashMap::new();
         loop {
             sleep(ROUND).await;
+            let began = Instant::now();
+            // A heartbeat is a transaction, and may wait behind other writes while reads go on.
+            store.update_async(|_| Ok::<_, !>(())).await?;
             let view = store.view_latest().await?;
+            if 2 * began.elapsed().as_nanos() >= self.0.rounds_max * ROUND.as_nanos() {
+                silence.clear();
+            }
             let (heard, before) = (mem::take(&mut *self.heard()), mem::take(&mut silence));
             let mut silent = Vec::new();
             for agent in view.find(self.0.present.clone()) {

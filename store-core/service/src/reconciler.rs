@@ -62,7 +62,7 @@ use trigger::{Inbox, Trigger};
 ///    one run a minute, with a warning. With [`modify_if_changed`](store_core::WriteTx::modify_if_changed), it stays idle.
 /// 6. **An object that is deleted, or leaves the query, gets a [cleanup](#cleanups)**: a run with [`Item::is_gone`].
 /// 7. **All objects get a run after a start**, so the function must be idempotent. Changed objects take priority over such a resync, or
-///    *pass*, which still gets a quarter of the runs.
+///    *pass*, and over retries and planned runs. Together, those still get a quarter of the runs.
 /// 8. **Runs go on under any rate of writes.** A reconciler that falls behind catches up from the store's
 ///    [history in memory](store_core::StoreOptions::history_changes_max). If that is too short, it logs a warning and makes another pass.
 ///    Reading the objects for passes takes at most half of its time, and changes wait for the next pass.

@@ -34,7 +34,8 @@ impl Default for Shutdown {
 }
 
 impl Shutdown {
-    /// Returns a shutdown that begins at SIGTERM, and whose deadline is `grace` later. From now on, that signal no longer ends the process.
+    /// Returns a shutdown that begins at SIGTERM or SIGINT, and whose deadline is `grace` later. From now on, these signals no longer end
+    /// the process.
     ///
     /// Call it before you open the store, because the first process of a container ignores a signal that has no handler.
     ///
@@ -47,9 +48,11 @@ impl Shutdown {
     pub fn on_sigterm(grace: Duration) -> std::io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
 
-        let (mut sigterm, shutdown) = (signal(SignalKind::terminate())?, Self::new(grace));
-        let of_task = shutdown.clone();
-        tokio::spawn(async move { sigterm.recv().await.map(|()| of_task.begin()) });
+        let shutdown = Self::new(grace);
+        for kind in [SignalKind::terminate(), SignalKind::interrupt()] {
+            let (mut signal, of_task) = (signal(kind)?, shutdown.clone());
+            tokio::spawn(async move { signal.recv().await.map(|()| of_task.begin()) });
+        }
         Ok(shutdown)
     }
 

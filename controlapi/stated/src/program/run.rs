@@ -225,6 +225,8 @@ fn start_log(settings: &Settings, workers: &Runtime) -> Result<(), RunError> {
         .with_env_filter(log_filter::parse(&settings.log)?)
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal())
+        // Its report of a failed write would go to the same output, and panic there.
+        .log_internal_errors(false)
         .with_filter_reloading();
     let filter = log.reload_handle();
     log.init();

@@ -1,4 +1,4 @@
-//! The order of scheduled keys: changed keys go before those of a pass, and neither starves.
+//! The order of scheduled keys: changed keys go before all others, and neither kind starves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,17 +6,18 @@ use std::sync::Arc;
 use store_core::{KeyBuf, Object};
 use tokio::time::Instant;
 
-/// Number of changed keys that overtake a due key of a pass. So a pass gets at least a quarter of the runs.
+/// Number of changed keys that overtake another due key. So the others get at least a quarter of the runs.
 const OVERTAKING_MAX: u8 = 3;
 
 /// An encoded primary key.
 pub(super) type Key = Arc<[u8]>;
 
-/// What has last requested a run of a key. Its retries and the runs that it asks for stay in that lane.
+/// What has requested the next run of a key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
     Change,
-    Pass,
+    /// A pass, a retry, a touch, or the function itself.
+    Routine,
 }
 
 /// A place in the queue.
@@ -50,7 +51,7 @@ impl Queue {
     /// Removes the next key that is due.
     pub(super) fn pop(&mut self, now: Instant) -> Option<Key> {
         let is_due = |lane| self.first_due(lane).is_some_and(|due| due <= now);
-        let lane = match (is_due(Lane::Change), is_due(Lane::Pass)) {
+        let lane = match (is_due(Lane::Change), is_due(Lane::Routine)) {
             (false, false) => return None,
             (true, false) => Lane::Change,
             (true, true) if self.overtaken < OVERTAKING_MAX => {
@@ -59,7 +60,7 @@ impl Queue {
             }
             (_, true) => {
                 self.overtaken = 0;
-                Lane::Pass
+                Lane::Routine
             }
         };
         self.lanes[lane as usize].pop_first().map(|(_, key)| key)
@@ -67,7 +68,7 @@ impl Queue {
 
     /// Returns when the next key is due.
     pub(super) fn next_due(&self) -> Option<Instant> {
-        let firsts = [Lane::Change, Lane::Pass].map(|lane| self.first_due(lane));
+        let firsts = [Lane::Change, Lane::Routine].map(|lane| self.first_due(lane));
         firsts.into_iter().flatten().min()
     }
 

@@ -166,7 +166,7 @@ impl<O: Object> Schedule<O> {
         let entry = entry.or_insert_with(|| Entry {
             objects: Succession::new(),
             state: State::Idle,
-            lane: Lane::Pass,
+            lane: Lane::Routine,
             pending: Pending::default(),
             unreconciled: None,
             cleanup: None,
@@ -191,7 +191,7 @@ impl<O: Object> Schedule<O> {
         let entry = known(&mut self.entries, key);
         entry.owe(key, version, &mut self.unreconciled);
         if entry.pending.change.is_none() {
-            (entry.pending.change, entry.lane) = (Some(now), Lane::Pass);
+            (entry.pending.change, entry.lane) = (Some(now), Lane::Routine);
         }
         entry.enqueue(key, &mut self.queue, now);
     }
@@ -304,7 +304,7 @@ impl<O: Object> Schedule<O> {
             self.touched.remove(&(version, Arc::clone(&key)));
         }
         entry.touches = in_a_row(entry.touches, touch.is_some());
-        entry.state = State::Running { began: now };
+        (entry.state, entry.lane) = (State::Running { began: now }, Lane::Routine);
         self.running.insert((now, Arc::clone(&key)));
         let item = entry.objects.begin(entry.failures, term, now);
         Some((key, item))

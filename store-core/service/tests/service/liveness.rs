@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use proposer::Term;
 use proposer::testing::{Random, for_each_seed};
+use proposer::{Fault, Faulty, Loopback, Plan, Term};
 use serde::{Deserialize, Serialize};
 use store_core::{Meta, Object, Read as _, Store, schema};
 use store_service::{Liveness, Service, Shutdown};
@@ -43,15 +43,60 @@ fn an_agent_is_gone_exactly_after_its_silence_under_one_leader() {
     );
 }
 
+/// Regression: reads went on while the disk hung, so the rounds counted, although the heartbeats waited behind other writes.
+#[tokio::test(start_paused = true)]
+async fn a_hanging_log_declares_only_the_silent_agent_gone() {
+    let log = Arc::new(Faulty::new(
+        Loopback::new(),
+        Plan::script([Fault::None, Fault::Hold]),
+    ));
+    let store = Store::<Tables>::new(Arc::clone(&log)).unwrap();
+    let agent = |id, is_present| Agent {
+        id,
+        is_present,
+        ..Agent::default()
+    };
+    store
+        .update(|tx| tx.create(agent(0, true)).and(tx.create(agent(1, true))))
+        .unwrap();
+    let mut service = Service::new(&store, &Shutdown::default());
+    let (liveness, timeout) = (liveness(), Duration::from_secs(TIMEOUT));
+    service.liveness("liveness", &liveness);
+    for id in 2..1_200 {
+        let store = store.clone();
+        tokio::spawn(async move { store.update_async(|tx| tx.create(agent(id, false))).await });
+    }
+    let beating = store.clone();
+    tokio::spawn(async move {
+        loop {
+            sleep(timeout / 3).await;
+            // The request of a heartbeat that takes too long is cancelled.
+            let heartbeat = beating.update_async(|tx| liveness.hear(tx, &0));
+            _ = tokio::time::timeout(Duration::from_secs(1), heartbeat).await;
+        }
+    });
+    let healthy = || Arc::clone(store.view().get::<Agent>(&0).unwrap());
+    let before = healthy();
+    sleep(5 * timeout).await;
+    log.release();
+    sleep(2 * timeout).await;
+    assert!(!store.view().get::<Agent>(&1).unwrap().is_present);
+    assert_eq!(healthy(), before);
+}
+
+fn liveness() -> Liveness<Agent> {
+    Liveness::new(
+        Agent::BY_IS_PRESENT.eq(&true),
+        |it, is| it.is_present = is,
+        Duration::from_secs(TIMEOUT),
+    )
+}
+
 async fn play(mut random: Random) {
     let member = Arc::new(Member::new(Vec::new()));
     let store = Store::<Tables>::new(Arc::clone(&member)).unwrap();
     let mut service = Service::new(&store, &Shutdown::default());
-    let liveness = Liveness::new(
-        Agent::BY_IS_PRESENT.eq(&true),
-        |it, is| it.is_present = is,
-        Duration::from_secs(TIMEOUT),
-    );
+    let liveness = liveness();
     service.liveness("liveness", &liveness);
     for id in 0..AGENTS as u64 {
         store

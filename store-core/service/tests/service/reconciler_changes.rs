@@ -129,3 +129,35 @@ async fn a_change_during_a_cleanup_causes_another_run_while_a_successor_waits() 
         .unwrap();
     assert_eq!(status.stats().runs, 4);
 }
+
+/// Regression: retries and planned runs kept the priority of the change that had begun them, so a change waited for all of them.
+#[tokio::test(start_paused = true)]
+async fn retries_and_planned_runs_delay_a_change_for_one_run_at_most() {
+    const RUN: Duration = Duration::from_secs(10);
+    for outcome in [None, Some(Next::After(SECOND))] {
+        let store = store();
+        let (ran, mut runs) = mpsc::unbounded_channel();
+        let reconciler = Reconciler::new(&store, Query::<Counter>::all()).concurrency(4);
+        tokio::spawn(reconciler.run(move |item| {
+            let ran = ran.clone();
+            async move {
+                if item.object.id == 0 {
+                    ran.send(()).unwrap();
+                    return Ok(Next::Done);
+                }
+                sleep(RUN).await;
+                outcome.ok_or_else(|| "the host does not answer".into())
+            }
+        }));
+        sleep(SECOND).await;
+        for id in 1..=100 {
+            set(&store, id, 0);
+        }
+        sleep(100 * RUN).await;
+        for value in 0..5 {
+            set(&store, 0, value);
+            let run = timeout(RUN + SECOND, runs.recv()).await;
+            assert_eq!(run, Ok(Some(())), "{outcome:?}");
+        }
+    }
+}

@@ -30,16 +30,18 @@ async fn the_deadline_counts_from_the_first_signal_even_if_nobody_waits_yet() {
 /// It runs itself in a second process, because a handler stays for the life of its process.
 #[cfg(unix)]
 #[tokio::test]
-async fn a_sigterm_during_a_blocking_start_is_not_lost() {
-    const NAME: &str = "shutdown::a_sigterm_during_a_blocking_start_is_not_lost";
-    if std::env::var_os("RECEIVES_SIGTERM").is_none() {
-        let mut again = Command::new(std::env::current_exe().unwrap());
-        let output = again.arg(NAME).env("RECEIVES_SIGTERM", "1").output();
-        assert_eq!(output.unwrap().status.code(), Some(42));
+async fn a_signal_during_a_blocking_start_is_not_lost() {
+    const NAME: &str = "shutdown::a_signal_during_a_blocking_start_is_not_lost";
+    let Ok(signal) = std::env::var("RECEIVES_SIGNAL") else {
+        for signal in ["TERM", "INT"] {
+            let mut again = Command::new(std::env::current_exe().unwrap());
+            let output = again.arg(NAME).env("RECEIVES_SIGNAL", signal).output();
+            assert_eq!(output.unwrap().status.code(), Some(42), "{signal}");
+        }
         return;
-    }
+    };
     let shutdown = Shutdown::on_sigterm(GRACE).unwrap();
-    let kill = format!("kill {}", process::id());
+    let kill = format!("kill -s {signal} {}", process::id());
     Command::new("sh").args(["-c", &kill]).status().unwrap();
     timeout(Duration::from_mins(1), shutdown.begun())
         .await

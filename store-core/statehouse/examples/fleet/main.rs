@@ -38,7 +38,7 @@ async fn main() {
     }
     let filter = std::env::var("RUST_LOG").unwrap_or("info,openraft=off".into());
     let log = tracing_subscriber::fmt().with_env_filter(filter);
-    log.with_ansi(false).init();
+    log.with_ansi(false).log_internal_errors(false).init();
     if let Err(error) = run(args).await {
         eprintln!("error: {error}");
         std::process::exit(1);

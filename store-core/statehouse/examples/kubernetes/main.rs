@@ -40,7 +40,7 @@ async fn main() -> std::io::Result<()> {
     let shutdown = Shutdown::on_sigterm(Duration::from_secs(4))?;
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| "info,openraft=off".into());
     let log = tracing_subscriber::fmt().with_env_filter(filter);
-    log.with_ansi(false).init();
+    log.with_ansi(false).log_internal_errors(false).init();
     let served = run(settings, shutdown).await;
     let served = served.inspect_err(|error| eprintln!("error: {error}"));
     std::process::exit(served.is_err().into())

@@ -26,6 +26,7 @@ mod ledger;
 mod no_state;
 mod old_copy;
 mod operator_example;
+mod panics;
 mod past_duplicates;
 mod power_loss;
 mod processes;

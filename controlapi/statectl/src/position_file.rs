@@ -42,7 +42,12 @@ pub(crate) fn read(backup: &Path, begin: &[u8]) -> Option<(Epoch, Version)> {
 
 /// Removes the file beside a backup, unless something else has its name.
 pub(crate) fn remove(backup: &Path) -> io::Result<()> {
-    content_beside(backup).map_or(Ok(()), |_| fs::remove_file(path_beside(backup)))
+    let path = path_beside(backup);
+    // It is not flushed, because its loss only keeps one more backup. So a power loss may leave it empty.
+    if content_beside(backup).is_some() || fs::metadata(&path).is_ok_and(|it| it.len() == 0) {
+        fs::remove_file(path)?;
+    }
+    Ok(())
 }
 
 /// Notes the position of a new sealed file. The former note must be removed.
@@ -58,8 +63,7 @@ pub(crate) fn write(
         version: version.get(),
     };
     let mut file = File::create_new(path_beside(backup))?;
-    file.write_all((serde_json::to_string(&content)? + "\n").as_bytes())?;
-    file.sync_all()
+    file.write_all((serde_json::to_string(&content)? + "\n").as_bytes())
 }
 
 #[cfg(test)]

@@ -44,13 +44,13 @@ fn program(name: &str, cargo_args: &str) -> Result<PathBuf> {
     .args(["--target-dir"])
     .paths([&build])
     .output()?;
-    let built = messages
+    let executable = messages
         .lines()
         .filter_map(|line| serde_json::from_str::<Value>(line).ok())
         .filter(|message| message["target"]["name"] == name)
         .find_map(|message| message["executable"].as_str().map(PathBuf::from))
         .with_context(|| format!("cargo has built no program `{name}`"))?;
-    fs::rename(built, &program)
+    fs::rename(executable, &program)
         .and_then(|()| fs::remove_dir_all(&work))
         .with_context(|| format!("failed to keep {}", program.display()))?;
     Ok(program)

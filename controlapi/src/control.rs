@@ -98,7 +98,9 @@ impl Control {
         id: &str,
         version: Version,
     ) -> Result<Option<Arc<Service>>, Refusal> {
-        let stored = self.view().get::<Service>(Id::new(id)).cloned();
+        // A member without a state refuses the write that follows.
+        let view = self.state().ok();
+        let stored = view.and_then(|view| view.get::<Service>(Id::new(id)).cloned());
         let Some(stored) = stored.filter(|it| it.meta().version.get() > version.index) else {
             return Ok(None);
         };

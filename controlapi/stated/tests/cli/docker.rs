@@ -44,7 +44,7 @@ fn mounts_can_be_read_only() {
     assert_eq!(
         spec["task"]["container"]["mounts"],
         json!([
-            {"source": "/var/run/docker.sock", "target": "/var/run/docker.sock", "readonly": true},
+            {"type": "BIND", "source": "/var/run/docker.sock", "target": "/var/run/docker.sock", "readonly": true},
             {"type": "VOLUME", "source": "data", "target": "/data", "readonly": true}
         ])
     );
@@ -168,7 +168,7 @@ fn services_can_be_scaled() {
     let replicas =
         |name| terminal.json(&format!("service inspect {name}"))["spec"]["replicated"].take();
     assert_eq!(replicas("web"), json!({"replicas": "5"}));
-    assert_eq!(replicas("api"), json!({}));
+    assert_eq!(replicas("api"), json!({"replicas": "0"}));
     assert_eq!(terminal.fails("service scale web=7 wob=1").0, 4);
     assert_eq!(replicas("web"), json!({"replicas": "5"}));
     let (code, error) = terminal.fails("service update --replicas -1 web");

@@ -76,8 +76,8 @@ pub(super) const UPDATE_BUGS: &[Edit] = &[
     Edit {
         what: "the history grows while an image is missing",
         file: "store-objects/orchestrator/src/reaper.rs",
-        original: "|task| !has_ended(task))",
-        replacement: "|task| BUG || !has_ended(task))",
+        original: "== READY && !has_ended(task);",
+        replacement: "== READY && (BUG || !has_ended(task));",
     },
     Edit {
         what: "waiting for a node completes an update",

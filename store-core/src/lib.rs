@@ -396,6 +396,7 @@ pub use store::follow::{Follow, Followed};
 pub use store::health::Stats;
 pub use store::problem::{Problem, ProblemKind, Severity};
 pub use store::read::{NoState, ViewError};
+pub use store::reports::ProblemReporter;
 pub use store::restore_error::RestoreStateError;
 #[cfg(feature = "derive")]
 pub use store_derive::{Key, Object};

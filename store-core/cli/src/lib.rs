@@ -195,6 +195,7 @@ mod flaws;
 mod input;
 mod json;
 mod lines;
+mod log;
 mod memory;
 mod mistake;
 mod place;
@@ -212,6 +213,7 @@ pub use command::DataCommand;
 #[cfg(feature = "postgres")]
 pub use halt_commands::{RescuedCommand, ResumeCommand};
 pub use init_command::InitCommand;
+pub use log::{Log, start_log};
 pub use service_command::ServiceCommand;
 pub use settings::{OpenStore, StoreSettings, VariablePrefix};
 pub use store_command::StoreCommand;

@@ -1,9 +1,11 @@
 /**
  * Mirrors the result of a query. Calls `show` with the objects by key, with whether they are current, and with the
  * last failure if they are not. An integer that a number cannot hold is a `BigInt`. Returns a function that stops it.
- * @type {(url: string, show: (objects: Map<string, unknown>, isCurrent: boolean, error?: Error) => void) => () => void}
+ * Each request gets the headers that `getHeaders` returns then, such as a bearer token.
+ * @type {(url: string, show: (objects: Map<string, unknown>, isCurrent: boolean, error?: Error) => void,
+ *   getHeaders?: () => HeadersInit) => () => void}
  */
-export function mirror(url, show) {
+export function mirror(url, show, getHeaders = () => ({})) {
   const [PATIENCE_MS, HOUR_MS, PAUSE_MS, PAUSE_MAX_MS] = [14000, 3600000, 1000, 300000];
   let [objects, incoming, isCurrent, lastId] = [new Map(), new Map(), false, ""];
   let [request, began, expiry, silence, isStopped] = [new AbortController(), 0, 0, 0, false];
@@ -65,7 +67,8 @@ export function mirror(url, show) {
   async function read() {
     [request, began, pause] = [new AbortController(), performance.now(), PAUSE_MS];
     expectBytes();
-    const headers = new Headers(lastId ? { "last-event-id": lastId } : {});
+    const headers = new Headers(getHeaders());
+    if (lastId) headers.set("last-event-id", lastId);
     const response = await fetch(url, { signal: request.signal, cache: "no-store", headers });
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     const type = response.headers.get("content-type") ?? "";

@@ -1,4 +1,4 @@
-// Shows the API live. Data becomes only text nodes, never markup. The address holds the table and the key.
+// Shows the API live. Data becomes only text nodes, never markup. The address holds the whole view.
 
 /**
  * @typedef {{ key: string, version: number, object: unknown }} Row
@@ -6,16 +6,19 @@
  * @typedef {{ position: string, changes?: (Row & { change: string })[] }} Line
  * @typedef {{ id: string, address: string, is_leader: boolean, is_voter: boolean, is_in_contact: boolean, lag: number,
  *   is_flush_overdue: boolean, differing_tables: string[] | null }} Member
- * @typedef {{ name: string, is_active: boolean, keys: number, failing: number, runs: number }} Reconciler
- * @typedef {{ name: string, is_active: boolean, failures: number }} Task
+ * @typedef {{ name: string, is_active: boolean, keys: number, failing: number, runs: number,
+ *   oldest_failures: { key: string, error: string }[] }} Reconciler
+ * @typedef {{ name: string, is_active: boolean, failures: number, error: string | null }} Task
+ * @typedef {{ kind: string, severity: string, text: string, advice: string }} Problem
  * @typedef {{ id: string, term: number, certificate_expiry: number | null, members: Member[] }} Cluster
- * @typedef {{ version: number, has_state: boolean, tables: { name: string, objects: number }[], reconcilers: Reconciler[],
- *   cluster: Cluster | null, state_bytes: number | null, quota: number | null, is_flush_overdue: boolean,
- *   is_checkpoint_failing: boolean, tasks?: Task[] }} Overview
+ * @typedef {{ version: number, tables: { name: string, objects: number }[], reconcilers: Reconciler[], tasks: Task[],
+ *   cluster: Cluster | null, state_bytes: number | null, quota: number | null, problems: Problem[] }} Overview
  */
 
 const POLL_MS = 1000;
 const TIMEOUT_MS = 10000;
+/** The server sends a line at least every 5 s. A dead connection reports no error. */
+const SILENCE_MS = 14000;
 /** However fast a table changes, its rows are read at most this often. */
 const REDRAW_MS = 200;
 const CHANGES_MAX = 10;
@@ -30,8 +33,8 @@ const TOKEN = `token of ${BASE}`;
 
 /** Ends the requests for the rows on display. */
 let display = new AbortController();
-/** The last key of each earlier page. @type {string[]} */
-let cursors = [];
+/** Why the data may be old: according to the overview, the stream of changes, and the last read of the rows. */
+const doubts = { overview: "connecting", changes: "", rows: "" };
 
 const byId = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 const input = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (byId(id));
@@ -79,7 +82,8 @@ function exact(_key, value, context) {
 /** @type {(path: string, signal: AbortSignal) => Promise<Response>} */
 async function request(path, signal) {
   const token = sessionStorage.getItem(TOKEN);
-  const headers = new Headers(token ? { authorization: `Bearer ${token}` } : {});
+  // A header cannot hold other characters, and no token has them.
+  const headers = new Headers(token && /^[!-~]+$/.test(token) ? { authorization: `Bearer ${token}` } : {});
   const response = await fetch(`${BASE}/api/${path}`, { headers, signal });
   const isLocked = response.status === 401;
   byId("login").hidden = !isLocked;
@@ -94,17 +98,25 @@ function explain(error) {
   return error instanceof Error && error.name === "Error" ? error.message : "no connection; retrying";
 }
 
-/** @type {(name: string, state: string, look: string, details: string) => HTMLElement} */
-function card(name, state, look, details) {
-  return element("li", [element("span", name), element("span", state, { class: look }), element("small", details)]);
+/** @type {(part: keyof typeof doubts, doubt: string) => void} */
+function showStatus(part, doubt) {
+  doubts[part] = doubt;
+  const first = Object.values(doubts).find(Boolean);
+  fill(byId("status"), first ?? "live");
+  byId("status").className = first ? "bad" : "good";
+}
+
+/** @type {(name: string, state: string, look: string, details: string, errors?: string[]) => HTMLElement} */
+function card(name, state, look, details, errors = []) {
+  const lines = [element("small", details), ...errors.map((error) => element("small", error, { class: "bad" }))];
+  return element("li", [element("span", name), element("span", state, { class: look }), ...lines]);
 }
 
 /** @type {(member: Member, own: string) => HTMLElement} */
 function memberCard(member, own) {
   const details = `ID ${member.id} · lag ${member.lag}${member.id === own ? " · this member" : ""}`;
   if (member.differing_tables?.length) {
-    const advice = "If its objects are the wrong ones, start an empty member, and call Raft::replace_member.";
-    return card(member.address, `differs in ${member.differing_tables.join(", ")}`, "bad", `${details}. ${advice}`);
+    return card(member.address, `differs in ${member.differing_tables.join(", ")}`, "bad", details);
   }
   if (!member.is_in_contact) return card(member.address, "silent", "bad", details);
   if (member.is_flush_overdue) return card(member.address, "disk hangs", "bad", details);
@@ -113,15 +125,17 @@ function memberCard(member, own) {
 }
 
 /** @type {(reconciler: Reconciler) => HTMLElement} */
-function reconcilerCard({ name, is_active, keys, failing, runs }) {
+function reconcilerCard({ name, is_active, keys, failing, runs, oldest_failures }) {
   const details = `keys ${keys} · runs ${runs}`;
-  if (failing > 0) return card(name, `${failing} failing`, "bad", details);
+  const errors = oldest_failures.map(({ key, error }) => `key ${key}: ${error}`);
+  if (failing > 0) return card(name, `${failing} failing`, "bad", details, errors);
   return is_active ? card(name, "active", "good", details) : card(name, "not active here", "dim", details);
 }
 
 /** @type {(task: Task) => HTMLElement} */
-function taskCard({ name, is_active, failures }) {
+function taskCard({ name, is_active, failures, error }) {
   const details = `failures ${failures}`;
+  if (error !== null) return card(name, "failing", "bad", details, [error]);
   return is_active ? card(name, "active", "good", details) : card(name, "not active here", "dim", details);
 }
 
@@ -139,15 +153,13 @@ function showSize(bytes, quota) {
 }
 
 /** @type {(overview: Overview) => void} */
-function showProblems({ is_flush_overdue, is_checkpoint_failing, cluster }) {
+function showProblems({ problems, cluster }) {
   const hours = Math.ceil(((cluster?.certificate_expiry ?? Infinity) - Date.now() / 1000) / 3600);
-  const expiry = hours > 0 ? `expires within ${hours} h` : "has expired";
-  const problems = [
-    is_flush_overdue && "The disk of the log hangs.",
-    is_checkpoint_failing && "No checkpoint can be saved, so the log keeps growing.",
-    hours <= EXPIRY_WARNING_HOURS && `The certificate of this member ${expiry}.`,
-  ];
-  fill(byId("problems"), problems.filter(Boolean).join(" "));
+  const expiry = { text: `the certificate of this member expires within ${hours} h`, advice: "renew it" };
+  const all = hours > 0 && hours <= EXPIRY_WARNING_HOURS ? [...problems, expiry] : problems;
+  const line = (/** @type {typeof expiry} */ { text, advice }) =>
+    element("li", [element("strong", text, { class: "bad" }), element("span", advice)]);
+  fill(byId("problems"), all.map(line));
 }
 
 /** @type {() => Promise<void>} */
@@ -155,7 +167,7 @@ async function showOverview() {
   try {
     /** @type {Overview} */
     const overview = await (await request("overview", AbortSignal.timeout(TIMEOUT_MS))).json();
-    const { version, has_state, tables, reconcilers, tasks = [], cluster, state_bytes, quota } = overview;
+    const { version, tables, reconcilers, tasks, cluster, state_bytes, quota, problems } = overview;
     if (!address().has("table") && tables[0]) location.replace(`#${new URLSearchParams({ table: tables[0].name })}`);
     const items = tables.map(({ name, objects }) => {
       const anchor = link(name, { table: name });
@@ -169,23 +181,49 @@ async function showOverview() {
     fill(byId("summary"), `version ${version}${cluster ? ` · term ${cluster.term}` : ""}`);
     showSize(state_bytes, quota);
     showProblems(overview);
-    const hasLeader = cluster?.members.some((member) => member.is_leader) ?? true;
-    const voters = cluster?.members.filter((member) => member.is_voter) ?? [];
-    const isCutOff = voters.length > 0 && voters.filter((voter) => voter.is_in_contact).length <= voters.length / 2;
-    const problem = isCutOff ? "cut off from the quorum" : hasLeader ? "" : "no leader";
-    const age = problem ? `${problem}; the data may be old` : "live";
-    fill(byId("status"), has_state ? age : "no state yet; this member waits for its cluster");
-    byId("status").className = has_state && !problem ? "good" : "bad";
+    // A member with such a problem gets no new changes, or cannot tell.
+    const worst = problems.find(({ severity }) => severity !== "warning");
+    showStatus("overview", worst ? `${worst.text}; the data may be old` : "");
   } catch (error) {
-    fill(byId("status"), explain(error));
-    byId("status").className = "bad";
+    showStatus("overview", explain(error));
   }
+}
+
+/**
+ * Quotes a text that would look like another one, and escapes its invisible characters.
+ * @type {(text: string) => string}
+ */
+function unambiguous(text) {
+  if (!/^$|^\s|\s$|\s\s|[\p{Cc}\p{Cf}]/u.test(text)) return text;
+  return JSON.stringify(text).replace(/[\p{Cc}\p{Cf}]/gu, (it) => `\\u{${it.codePointAt(0)?.toString(16)}}`);
 }
 
 /** @type {(value: unknown) => HTMLElement} */
 function cell(value) {
-  const text = typeof value === "string" ? value : JSON.stringify(value ?? undefined);
-  return element("td", text?.slice(0, CELL_CHARS_MAX) ?? "");
+  const text = typeof value === "string" && value ? unambiguous(value) : JSON.stringify(value ?? undefined);
+  const shown = text?.slice(0, CELL_CHARS_MAX) ?? "";
+  return element("td", shown, { title: shown });
+}
+
+/**
+ * Returns an object with readable times in its `meta`, which has them as seconds and nanoseconds.
+ * @type {(object: unknown) => unknown}
+ */
+function withTimes(object) {
+  if (!(object instanceof Object && "meta" in object && object.meta instanceof Object)) return object;
+  const readable = (/** @type {[string, unknown]} */ [name, value]) => {
+    const isTime = ["created", "updated"].includes(name) && Array.isArray(value);
+    return [name, isTime ? new Date(value[0] * 1e3 + value[1] / 1e6).toJSON() : value];
+  };
+  return { ...object, meta: Object.fromEntries(Object.entries(object.meta).map(readable)) };
+}
+
+/**
+ * Goes to the page after these keys, which are the last ones of the earlier pages.
+ * @type {(table: string, cursors: string[]) => void}
+ */
+function turnTo(table, cursors) {
+  location.hash = `${new URLSearchParams([["table", table], ...cursors.map((key) => ["after", key])])}`;
 }
 
 /** @type {(table: string, page: Page) => void} */
@@ -195,24 +233,29 @@ function drawRows(table, { rows, next }) {
   );
   const all = [...new Set(fields.flatMap((row) => [...row.keys()]))];
   // The first and the last column stand for the key field and `meta`. The view of one object has all fields.
-  const key = all.find((name) => rows.every((row, place) => fields[place].get(name) === row.key));
+  const textOf = (/** @type {unknown} */ value) => (typeof value === "string" ? value : JSON.stringify(value));
+  const key = all.find((name) => rows.every((row, place) => textOf(fields[place].get(name)) === row.key));
   const names = all.filter((name) => name !== key && name !== "meta").slice(0, COLUMNS_MAX);
   const titles = rows.length > 0 ? [key ?? "key", ...names, "version"] : [];
   const lines = rows.map((row, place) => {
     const cells = names.map((name) => cell(fields[place].get(name)));
-    return element("tr", [element("td", [link(row.key, { table, key: row.key })]), ...cells, cell(row.version)]);
+    const anchor = link(unambiguous(row.key), { table, key: row.key });
+    return element("tr", [element("td", [anchor], { title: row.key }), ...cells, cell(row.version)]);
   });
-  const isOne = address().has("key");
+  const [isOne, cursors] = [address().has("key"), address().getAll("after")];
+  const lack = isOne ? "No object has this key." : cursors.length > 0 ? "No further objects." : "No objects.";
   fill(
     byId("columns"),
     titles.map((title) => element("th", title, { scope: "col" })),
   );
   fill(byId("rows"), lines);
-  fill(byId("message"), rows.length > 0 ? "" : isOne ? "No object has this key." : "No objects.");
-  fill(byId("object"), isOne && rows[0] ? JSON.stringify(rows[0].object, null, 2) : "");
+  fill(byId("message"), rows.length > 0 ? "" : lack);
+  fill(byId("object"), isOne && rows[0] ? JSON.stringify(withTimes(rows[0].object), null, 2) : "");
   byId("previous").toggleAttribute("disabled", cursors.length === 0);
   byId("next").toggleAttribute("disabled", next === null);
-  byId("next").onclick = () => showTable([...cursors, next ?? ""]);
+  byId("previous").onclick = () => turnTo(table, cursors.slice(0, -1));
+  byId("next").onclick = () => turnTo(table, [...cursors, next ?? ""]);
+  fill(byId("place"), cursors.length > 0 ? `page ${cursors.length + 1}` : "");
 }
 
 /** @type {(table: string, line: Line) => void} */
@@ -226,79 +269,98 @@ function drawChanges(table, { position, changes = [] }) {
   while (list.children.length > CHANGES_MAX) list.lastChild?.remove();
 }
 
-/** @type {(response: Response, onLine: (line: Line) => void) => Promise<void>} */
-async function readLines(response, onLine) {
+/**
+ * Reads a stream until it ends or falls silent. `onLine` gets `undefined` for a sign of life.
+ * @type {(path: string, signal: AbortSignal, onLine: (line?: Line) => void) => Promise<never>}
+ */
+async function readLines(path, signal, onLine) {
+  const silence = new AbortController();
+  const expectBytes = () => setTimeout(() => silence.abort(), SILENCE_MS);
+  let timer = expectBytes();
+  const response = await request(path, AbortSignal.any([signal, silence.signal]));
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (let part = await reader?.read(); part && !part.done; part = await reader?.read()) {
+    clearTimeout(timer);
+    timer = expectBytes();
     const lines = (rest + part.value).split("\n");
     rest = lines.pop() ?? "";
-    for (const line of lines.filter(Boolean)) onLine(JSON.parse(line));
+    for (const line of lines) onLine(line ? JSON.parse(line) : undefined);
   }
+  throw new Error("the stream of changes has ended; retrying");
 }
 
-/** @type {(signal: AbortSignal, pause: number, work: () => Promise<void>) => Promise<void>} */
-async function repeat(signal, pause, work) {
+/** @type {(part: keyof typeof doubts, signal: AbortSignal, pause: number, work: () => Promise<void>) => Promise<void>} */
+async function repeat(part, signal, pause, work) {
   while (!signal.aborted) {
     try {
       await work();
       await sleep(pause);
     } catch (error) {
-      if (!signal.aborted) fill(byId("message"), explain(error));
+      if (signal.aborted) return;
+      showStatus(part, explain(error));
+      if (part === "rows") fill(byId("message"), explain(error));
       await sleep(POLL_MS);
     }
   }
 }
 
 /**
- * Shows the page after the last cursor, and keeps it current.
- * @type {(earlier: string[]) => void}
+ * Shows the rows that the address names, and keeps them current.
+ * @type {() => void}
  */
-function showTable(earlier) {
+function showTable() {
   display.abort();
   display = new AbortController();
-  cursors = earlier;
   const { signal } = display;
-  const [table, key, after] = [address().get("table"), address().get("key"), cursors.at(-1)];
+  const [table, key, after] = [address().get("table"), address().get("key"), address().getAll("after").at(-1)];
+  doubts.rows = "";
+  showStatus("changes", table === null ? "" : "connecting");
   // Browsers allow few connections to a server, so a hidden tab holds no stream.
   if (table === null || document.hidden) return;
   byId("next").onclick = null;
   const path = `tables/${encodeURIComponent(table)}`;
   const query = new URLSearchParams(key !== null ? { key } : after !== undefined ? { after } : {});
   let [changed, drawn] = [1, 0];
-  repeat(signal, REDRAW_MS, async () => {
+  repeat("rows", signal, REDRAW_MS, async () => {
     const wanted = changed;
     if (drawn === wanted) return;
-    drawRows(table, JSON.parse(await (await request(`${path}?${query}`, signal)).text(), exact));
+    const response = await request(`${path}?${query}`, AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]));
+    drawRows(table, JSON.parse(await response.text(), exact));
     drawn = wanted;
+    showStatus("rows", "");
   });
-  repeat(signal, POLL_MS, async () => {
-    await readLines(await request(`${path}/changes`, signal), (line) => {
+  repeat("changes", signal, POLL_MS, () =>
+    readLines(`${path}/changes`, signal, (line) => {
+      showStatus("changes", "");
+      if (!line) return;
       changed += 1;
       drawChanges(table, line);
-    });
-  });
+    }),
+  );
 }
 
 /** @type {() => void} */
 function navigate() {
   const target = address();
-  const token = /[#&]token=([^&]*)/.exec(location.hash);
-  if (token) {
-    sessionStorage.setItem(TOKEN, decodeURIComponent(token[1]));
+  // A token may have a `+`, which would otherwise stand for a space.
+  const token = new URLSearchParams(location.hash.slice(1).replaceAll("+", "%2B")).get("token");
+  if (token !== null) {
+    sessionStorage.setItem(TOKEN, token);
     target.delete("token");
     history.replaceState(null, "", `#${target}`);
   }
-  for (const id of ["columns", "rows", "object", "message", "changes"]) fill(byId(id), "");
+  for (const id of ["columns", "rows", "object", "message", "changes", "place"]) fill(byId(id), "");
   fill(byId("title"), target.get("table") ?? "No table is shown");
   input("key").value = target.get("key") ?? "";
-  showTable([]);
+  byId("scroll").scrollTop = 0;
+  showTable();
   showOverview();
 }
 
 byId("login").onsubmit = (event) => {
   event.preventDefault();
-  sessionStorage.setItem(TOKEN, input("token").value);
+  sessionStorage.setItem(TOKEN, input("token").value.trim());
   navigate();
 };
 byId("search").onsubmit = (event) => {
@@ -306,8 +368,7 @@ byId("search").onsubmit = (event) => {
   const [table, key] = [address().get("table") ?? "", input("key").value];
   location.hash = `${new URLSearchParams(key ? { table, key } : { table })}`;
 };
-byId("previous").onclick = () => showTable(cursors.slice(0, -1));
-document.onvisibilitychange = () => showTable(cursors);
+document.onvisibilitychange = showTable;
 window.onhashchange = navigate;
 navigate();
-repeat(new AbortController().signal, POLL_MS, showOverview);
+repeat("overview", new AbortController().signal, POLL_MS, showOverview);

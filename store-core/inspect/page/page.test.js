@@ -79,18 +79,40 @@ test("the lock service: live rows, text, pages and keys", async (context) => {
   await page.getByRole("button", { name: "Next" }).click();
   await cell("backup").waitFor({ state: "detached" });
   await cell("x-9").waitFor();
+  await page.reload();
+  await cell("x-9").getByRole("link").click();
+  await page
+    .locator("#object")
+    .getByText(/"updated": "20\d\d-/)
+    .waitFor();
+  await page.goBack();
+  await page.getByText("page 2").waitFor();
   await page.getByRole("button", { name: "Previous" }).click();
   await cell("backup").waitFor();
   assert.deepEqual(problems, []);
 
   assert.equal(await page.locator("#problems").innerText(), "");
   const overview = await (await page.request.get(`${link.replace(/\/$/, "")}/api/overview`)).json();
-  overview.is_checkpoint_failing = true;
+  overview.problems = [
+    { kind: "log_halted", severity: "not_ready", text: "the log is halted", advice: "run `resume`" },
+  ];
+  const oldest_failures = [{ key: "7", error: "<b>no</b> route" }];
+  overview.reconcilers = [{ name: "mover", is_active: true, keys: 9, failing: 1, runs: 20, oldest_failures }];
   overview.cluster.certificate_expiry = Date.now() / 1000 + 5400;
   await page.route(/overview/, (route) => route.fulfill({ json: overview }));
-  await page.getByText(/No checkpoint can be saved.*expires within 2 h/).waitFor();
+  for (const text of ["run `resume`", "expires within 2 h", "halted; the data may be old", "key 7: <b>no</b> route"]) {
+    await page.getByText(text).waitFor();
+  }
   await page.screenshot({ path: `${TARGET}/page/problems.png` });
   await page.unroute(/overview/);
+
+  // The stream falls silent, although the overview answers.
+  const status = (/** @type {string} */ text) => page.locator("#status").getByText(text).waitFor();
+  await page.route(/changes/, () => {});
+  await page.reload();
+  await status("no connection");
+  await page.unroute(/changes/);
+  await status("live");
 
   cluster.stdin.end();
   await page.locator("#status").getByText("no connection").waitFor();
@@ -111,10 +133,14 @@ test("stated: the token, and tasks without their environment", async (context) =
   execFileSync(`${TARGET}/debug/statectl`, ["--host", socket, ...create.split(" ")]);
 
   const stranger = await browser.newPage();
-  await stranger.goto(address);
+  for (const damaged of ["abc%", "abc…"]) {
+    await stranger.goto("about:blank");
+    await stranger.goto(`${address}#token=${damaged}`);
+    await stranger.getByText("wrong token", { exact: true }).waitFor();
+  }
   for (const [text, status] of [
     ["guess", "wrong token"],
-    [token, "live"],
+    [`${token} `, "live"],
   ]) {
     await stranger.getByLabel("token").fill(text);
     await stranger.keyboard.press("Enter");

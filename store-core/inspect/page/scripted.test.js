@@ -21,12 +21,19 @@ async function start(context, first) {
   context.mock.timers.enable({ apis: ["setTimeout"] });
   const warn = context.mock.method(console, "warn", () => {});
   const answers = [first];
-  const fetch = context.mock.fn(async () => answers.shift() ?? result(""));
+  const fetch = context.mock.fn(
+    async (/** @type {string} */ _url, /** @type {{ headers: Headers }} */ _request) => answers.shift() ?? result(""),
+  );
   Object.assign(globalThis, { self: globalThis, fetch });
   /** @type {{ objects: Map<string, unknown>, isCurrent: boolean, error?: string }[]} */
   const shown = [];
+  const getHeaders = () => ({ authorization: `Bearer ${fetch.mock.callCount()}` });
   context.after(
-    mirror("/events", (objects, isCurrent, error) => shown.push({ objects, isCurrent, error: error?.message })),
+    mirror(
+      "/events",
+      (objects, isCurrent, error) => shown.push({ objects, isCurrent, error: error?.message }),
+      getHeaders,
+    ),
   );
   while (!shown.at(-1)?.error) await setImmediate();
   /** Returns the number of requests after this much more time. */
@@ -34,7 +41,7 @@ async function start(context, first) {
     context.mock.timers.tick(ms);
     return fetch.mock.callCount();
   };
-  return { shown, warn, requestsAfter };
+  return { shown, warn, fetch, requestsAfter };
 }
 
 const options = { timeout: 60000 };
@@ -45,6 +52,13 @@ test("large integers stay exact, and other values keep their types", options, as
   const floats = [1e21, 2 ** 53 + 2, 0.12345678901234568];
   const expected = [9007199254740993n, -9007199254740993n, 2 ** 53 - 1, ...floats, '":9007199254740993'];
   assert.deepEqual(shown[0].objects.get("a"), expected);
+});
+
+test("each request has the newest headers", options, async (context) => {
+  const { fetch, requestsAfter } = await start(context, result(""));
+  requestsAfter(1000);
+  const sent = fetch.mock.calls.map((call) => call.arguments[1].headers.get("authorization"));
+  assert.deepEqual(sent, ["Bearer 0", "Bearer 1"]);
 });
 
 test("two keys with one text end the mirror", options, async (context) => {

@@ -7,7 +7,7 @@
 //! | `GET` | returns |
 //! |---|---|
 //! | `/` | the page |
-//! | `/api/overview` | `version`, `has_state`, `watches`, `is_flush_overdue`, `is_checkpoint_failing`, `tables`, `reconcilers`, `tasks`, and `cluster` with its `certificate_expiry` and `members`. Their `differing_tables` come from `compare_members` |
+//! | `/api/overview` | `version`, `has_state`, `watches`, `is_flush_overdue`, `is_checkpoint_failing`, `problems` with their public texts and advice, `tables`, `reconcilers` and `tasks` with their last errors, and `cluster` with its `certificate_expiry` and `members`. Their `differing_tables` come from `compare_members` |
 //! | `/api/tables/NAME?limit=N&after=KEY` | `rows` in key order, the `next` value for `after`, and the `position` of the state. Default: 50 rows; at most 1 000, or about 4 MiB |
 //! | `/api/tables/NAME?key=KEY` | the same, with one row or none |
 //! | `/api/tables/NAME/changes?after=POSITION` | a line of JSON for each transaction, with `position` and `changes`. At most 64 such streams |
@@ -149,8 +149,8 @@
 //! - **Limits.** A portion has at most 1 000 objects, or about 128 KiB. A client that reads no event for 30 s loses its stream, which
 //!   releases its snapshot. Within a result, it gets one more second for each 4 kB sent, up to five minutes. In a store with a quota, the
 //!   stream also ends if the writes during a result replace 48 MiB of objects, which is half of the limit for watchers. Each stream encodes
-//!   its own events, large ones on at most one thread per processor and feed. An idle stream takes about 30 kB. Limit the number of clients
-//!   yourself.
+//!   its own events, large ones on at most one thread per processor and feed. An idle stream takes about 30 kB. [`serve`] limits the
+//!   number of connections.
 //! - **Shutdown.** [`Feed::stop_on`] ends the streams, but a client that does not read keeps its connection. So `serve`, which runs a
 //!   router as a task of a `Service`, gives up such connections at the deadline.
 //! - **Proxies.** The response tells nginx not to buffer it. With HTTP/1.1, a browser opens at most six connections to one host.
@@ -185,6 +185,9 @@ mod command_body;
 
 mod command_route;
 mod feed;
+mod open_files;
+
+mod listener;
 mod probes;
 mod routes;
 mod server;
@@ -199,6 +202,8 @@ pub use error::{HttpError, problem_details};
 pub use feed::Feed;
 pub use inspector::{AccessChosen, AccessUnchosen, HasAccess, Inspector};
 pub use metrics::Metrics;
+#[doc(hidden)]
+pub use open_files::raise_file_limit;
 pub use probes::probes;
 pub use query::query_page;
 pub use server::serve;

@@ -102,6 +102,7 @@ const RECONCILER: &[Metric<ReconcilerStats>] = &[
     ("reconciler_active", Gauge, "Whether it works on this member.", |of| of.is_active.into()),
     ("reconciler_keys", Gauge, "Known keys.", |of| of.keys as u64),
     ("reconciler_scheduled", Gauge, "Keys whose next run is due or planned.", |of| of.scheduled as u64),
+    ("reconciler_overdue_seconds", Gauge, "How long the first key that is due has waited for its run.", |of| of.overdue.map_or(0, |age| age.as_secs())),
     ("reconciler_running", Gauge, "Runs in progress.", |of| of.running as u64),
     ("reconciler_oldest_run_age_seconds", Gauge, "Age of the oldest run in progress.", |of| of.oldest_run.map_or(0, |age| age.as_secs())),
     ("reconciler_failing", Gauge, "Keys whose last run has failed.", |of| of.failing as u64),

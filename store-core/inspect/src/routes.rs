@@ -18,7 +18,7 @@ use proposer::ClusterStats;
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use store_core::{EventBatch, Position, ProblemKind, Schema, Store};
+use store_core::{EventBatch, Position, Problem, ProblemKind, Schema, Store};
 use tokio::sync::Semaphore;
 
 use crate::bearer::bearer_token;
@@ -126,8 +126,15 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
         .filter(|(name, _)| view.has_state() && api.tables.contains_key(name));
     let tables = tables.map(|(name, objects)| json!({ "name": name, "objects": objects }));
     let reconcilers = api.metrics.reconcilers().into_iter().map(|(name, stats)| {
+        // The keys of a table are data, and so are the errors that name them.
+        let failures = stats
+            .oldest_failures
+            .iter()
+            .filter(|_| api.tables.contains_key(stats.table));
+        let failures = failures.map(|it| json!({ "key": it.key, "error": it.error }));
         json!({
             "name": name,
+            "oldest_failures": failures.collect::<Value>(),
             "is_active": stats.is_active,
             "keys": stats.keys,
             "failing": stats.failing,
@@ -135,7 +142,10 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
         })
     });
     let tasks = api.metrics.service.tasks().into_iter();
-    let tasks = tasks.map(|(name, stats)| json!({ "name": name, "is_active": stats.is_active, "failures": stats.failures }));
+    let errors = api.metrics.service.task_errors();
+    let tasks = tasks.map(|(name, stats)| {
+        json!({ "name": name, "is_active": stats.is_active, "failures": stats.failures, "error": errors.get(&name) })
+    });
     let (stats, problems) = (api.store.stats(), api.store.health());
     let has = |kind| problems.iter().any(|problem| problem.kind == kind);
     Json(json!({
@@ -145,13 +155,19 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
         "state_bytes": stats.state_bytes,
         "quota": stats.quota,
         "is_flush_overdue": has(ProblemKind::DiskHangs),
-        // Not the error itself, which may name an object of a table that is not shown.
         "is_checkpoint_failing": has(ProblemKind::CheckpointFailing),
+        "problems": problems.chunk_by(|one, next| one.kind == next.kind).map(public).collect::<Value>(),
         "tables": tables.collect::<Value>(),
         "reconcilers": reconcilers.collect::<Value>(),
         "tasks": tasks.collect::<Value>(),
         "cluster": api.store.cluster().map(|members| cluster(&members.stats())),
     }))
+}
+
+/// Describes problems of one kind without their details, which may name an object of a table that is not shown.
+fn public(problems: &[Problem]) -> Value {
+    let kind = problems[0].kind;
+    json!({ "kind": kind.name(), "severity": kind.severity().name(), "text": kind.public_text(), "advice": kind.advice() })
 }
 
 /// IDs are text, because many JSON programs round large numbers.

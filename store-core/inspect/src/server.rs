@@ -10,13 +10,14 @@ use axum::Router;
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
-use axum::serve::ListenerExt as _;
-use store_core::Schema;
+use futures_util::FutureExt as _;
 use store_core::internal::catch_no_state;
+use store_core::{ProblemKind, Schema};
 use store_service::Service;
 use tokio::net::TcpListener;
 
 use crate::error::{HttpError, negotiate, wants_json};
+use crate::listener::{Room, listen};
 
 /// Listens at an address, such as `0.0.0.0:8100`, and serves the routes as the task `http/ADDRESS`. Returns the address, which has the chosen
 /// port if you give 0.
@@ -26,6 +27,11 @@ use crate::error::{HttpError, negotiate, wants_json};
 ///
 /// At the shutdown, it accepts no further requests, and answers the accepted ones until the deadline. Streams end only through their
 /// `stop_on`. Each connection has `TCP_NODELAY`, without which some events of a stream would wait for 40 ms.
+///
+/// It raises the process's limit on open files to the hard limit, and all listeners together give their clients three quarters of those
+/// files. Further requests get status 503, which is the [problem](store_core::Store::health) `too_many_connections`. Paths that end with
+/// `/healthz`, `/readyz` or `/metrics` still work then. A connection ends after two minutes without a request, or without a further byte of
+/// one. An idle stream stays.
 ///
 /// # Errors
 /// If it cannot listen there.
@@ -39,15 +45,15 @@ pub async fn serve<S: Schema>(
         io::Error::new(error.kind(), format!("cannot listen at {address}: {error}"))
     })?;
     let address = listener.local_addr()?;
-    // The option fails only for a connection that has ended.
-    let listener = listener.tap_io(|connection| _ = connection.set_nodelay(true));
     // A member that has a state keeps one.
     let routes = match service.store().try_view() {
         Ok(_) => routes,
         Err(_) => routes.layer(from_fn(unless_without_state)),
     };
-    let server = axum::serve(listener, routes).with_graceful_shutdown(service.shutdown().begun());
-    service.early_task(&format!("http/{address}"), async { Ok(server.await?) });
+    let reporter = service.store().reporter_of(ProblemKind::TooManyConnections);
+    let shutdown = service.shutdown().clone();
+    let server = listen(listener, routes, Room::of_process(), reporter, shutdown);
+    service.early_task(&format!("http/{address}"), server.map(Ok));
     tracing::info!("listening at {address}");
     Ok(address)
 }

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use store_core::internal::COMMITS;
 use store_core::{
-    AbortReason, DeleteError, Expires, Followed, Kind, Query, Read as _, Schema, Store,
-    TransactionError, Watch, WatchEnd,
+    AbortReason, DeleteError, Expires, Followed, Kind, ProblemKind, Query, Read as _, Schema,
+    Store, TransactionError, Watch, WatchEnd,
 };
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
@@ -21,6 +21,7 @@ use self::due::Due;
 use crate::clock::READ_EVERY;
 use crate::grace::Grace;
 use crate::leading::while_leading;
+use crate::streak::Streak;
 
 /// Pause after an attempt that has left objects that are due.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -69,7 +70,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 ///
 /// # Objects that cannot be deleted
 /// An expired object stays while another object refers to it, a rule refuses its deletion, or a cycle is too large for a transaction.
-/// The loop then logs a warning, and tries all due objects again every second. It still deletes the others, up to a second late.
+/// The loop then logs a warning, and tries all due objects again every second. It still deletes the others, up to a second late. After
+/// two minutes, that is the [problem](Store::health) `work_failing`.
 ///
 /// Expired objects that refer to each other are deleted too, each after the objects that refer to it. So a chain of any length takes one
 /// attempt. Objects in a cycle stay, unless their references have `cascade`.
@@ -98,7 +100,8 @@ where
 /// | this member begins to lead; on a single store, after the start | `grace` |
 /// | a [restore](Store::restore), which brings back old times | `grace` |
 /// | the clock jumps forward by more than a second | `grace` |
-/// | the process stands still for more than two seconds | as long as that, but at most `grace` |
+/// | the log refuses a write because its disk is full | `grace`, so expiry does not free a full disk while clients try to write |
+/// | the process stands still, or writes hang, for more than two seconds | as long as that, but at most `grace` |
 ///
 /// The times in the objects do not change, so let your command renew an object as long as it exists, even if its time has passed. While one
 /// such event follows the other without a break, nothing expires.
@@ -133,22 +136,24 @@ pub(crate) async fn delete_when_due<O: Expires + Kind<S>, S: Schema>(
     grace: Duration,
     is_wanted: impl Fn() -> bool,
 ) {
-    let (mut grace, mut failures) = (Grace::new(grace), 0_u64);
+    let (mut grace, name) = (Grace::new(grace), format!("expiry/{}", O::TABLE));
+    let mut streak = Streak::new(store.reporter_of(ProblemKind::WorkFailing));
     loop {
-        let due = until_due::<O, S>(store, &mut grace).await;
+        let due = until_due::<O, S>(store, &mut grace);
+        let due = streak.watch(due, || {}).await;
         if !is_wanted() {
             return;
         }
         let span = tracing::debug_span!(target: COMMITS, "expiry", table = O::TABLE);
         let Err(error) = delete::<O, S>(store, due).instrument(span).await else {
-            failures = 0;
+            streak.end();
             // A log in memory commits at once, so nothing else would let other tasks of this thread run.
             yield_now().await;
             continue;
         };
-        failures += 1;
-        // Ever more rarely, so that a long outage does not flood the log.
-        if failures.is_power_of_two() && !error.ends_writes() {
+        if let Some(failures) = streak.fail(&name, &error.to_string())
+            && !error.ends_writes()
+        {
             tracing::warn!(
                 table = O::TABLE,
                 failures,
@@ -179,16 +184,23 @@ async fn delete<O: Expires + Kind<S>, S: Schema>(
 
 /// Waits until the committed state has an object that is due, and no grace is owed.
 async fn until_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grace: &mut Grace) -> Due {
+    let mut has_got_through = false;
     loop {
         let (state, next) = {
             let view = store.view();
             (view.position(), O::next_expiry(&view))
         };
         let (epoch, time) = (state.epoch, store.now());
-        let owed = grace.owed(state, time);
+        let owed = grace.owed(state, store.stats().refused_for_space, time);
+        let may_delete = std::mem::take(&mut has_got_through) || grace.is_off();
         match next {
             _ if !owed.is_zero() => sleep(owed).await,
-            Some(next) if next <= time => return Due { epoch, time },
+            Some(next) if next <= time && may_delete => return Due { epoch, time },
+            Some(next) if next <= time => {
+                // If renewals wait for a hanging log, so does this, and the next reading is late. The deletion reports any error.
+                _ = store.update_async(|_| Ok::<_, !>(())).await;
+                has_got_through = true;
+            }
             Some(next) => tokio::select! {
                 biased;
                 () = sleep(next.duration_since(time).unwrap_or_default().min(READ_EVERY)) => {}

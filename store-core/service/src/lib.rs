@@ -139,6 +139,7 @@ mod executor;
 mod commands;
 
 mod grace;
+mod streak;
 
 mod comparison;
 mod expiry;
@@ -164,7 +165,7 @@ pub use proposer::Term;
 pub use receipt::Receipt;
 pub use reconciler::Reconciler;
 pub use reconciler::item::{Item, Next};
-pub use reconciler::status::{ReconcilerStats, ReconcilerStatus, ReconcilerStopped};
+pub use reconciler::status::{KeyFailure, ReconcilerStats, ReconcilerStatus, ReconcilerStopped};
 pub use reconciler::trigger::Trigger;
 pub use refusal::{ExecuteError, Refusal};
 pub use request_id::{InvalidRequestId, RequestId};

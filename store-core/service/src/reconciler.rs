@@ -32,7 +32,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use proposer::Term;
 use store_core::internal::COMMITS;
-use store_core::{Kind, Object, Query, Schema, Snapshot, Store, WatchEnd};
+use store_core::{Kind, Object, ProblemKind, Query, Schema, Snapshot, Store, WatchEnd};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -54,7 +54,8 @@ use trigger::{Inbox, Trigger};
 /// 1. **A key has one run at a time**, with the newest state. Changes during a run cause one more.
 /// 2. **No change is dropped.** Each change that [deserves a run](Reconciler::only_if) is followed by a run that sees it. A change by a
 ///    restore always deserves one.
-/// 3. **A failure delays only its key.** After an error or a panic, the key waits for its [backoff](Reconciler::backoff).
+/// 3. **A failure delays only its key.** After an error or a panic, the key waits for its [backoff](Reconciler::backoff). A key that
+///    fails for two minutes is the [problem](Store::health) `work_failing`.
 /// 4. **A real change gets its run at once after a success, and at most a second after a failure**, if the
 ///    [concurrency](Reconciler::concurrency) and the [debounce](Reconciler::debounce) allow. So a function that stores a counter or a time
 ///    runs in a hot loop, unless `only_if` ignores it.
@@ -152,11 +153,12 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         self
     }
 
-    /// Stops the reconciler when `signal` completes: no further run begins, and the runs in progress finish. Then [`Reconciler::run`] and
-    /// [`Reconciler::run_here`] return [`WatchEnd::Stopped`]. Close the store only after that. A later call replaces the signal.
+    /// Stops the reconciler when `signal` completes: the runs in progress finish, and each [cleanup](Reconciler#cleanups) that waits gets
+    /// one run. No other run begins. Then [`Reconciler::run`] and [`Reconciler::run_here`] return [`WatchEnd::Stopped`]. Close the store
+    /// only after that. A later call replaces the signal.
     ///
-    /// The [time limit](Reconciler::timeout) and a loss of the leadership still cancel runs. Like an election, a stop loses the
-    /// runs that have not begun, including [cleanups](Reconciler#cleanups). To finish them, call [`ReconcilerStatus::wait_for`] first.
+    /// The [time limit](Reconciler::timeout) and a loss of the leadership still cancel runs. To finish all runs that are due, call
+    /// [`ReconcilerStatus::wait_for`] first.
     pub fn stop_on(mut self, signal: impl Future<Output = ()> + Send + 'static) -> Self {
         self.stop = signal.boxed().shared();
         self
@@ -308,6 +310,10 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         self.reconcile(&work, None, &mut self.schedule()).await
     }
 
+    fn name(&self) -> &'static str {
+        self.inbox.name.get().unwrap_or(&O::TABLE)
+    }
+
     fn schedule(&self) -> Schedule<O> {
         Schedule::new(self.backoff, self.debounce)
     }
@@ -328,8 +334,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     where
         W: Future<Output = Result<Next, Failure>>,
     {
-        let name = self.inbox.name.get().unwrap_or(&O::TABLE);
-        let span = tracing::error_span!(target: COMMITS, "reconciler", name);
+        let span = tracing::error_span!(target: COMMITS, "reconciler", name = self.name());
         self.take_steps(work, term, schedule).instrument(span).await
     }
 
@@ -343,8 +348,13 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         W: Future<Output = Result<Next, Failure>>,
     {
         let _active = Active(&self.report, &self.inbox);
+        // A restore may have cancelled the last call while it stopped.
+        if schedule.is_stopping() {
+            return WatchEnd::Stopped;
+        }
         let mut observer = Observer::new(&self.store, &self.interest);
-        let (mut running, mut slots) = (FuturesUnordered::new(), self.concurrency);
+        let (mut running, slots) = (FuturesUnordered::new(), self.concurrency);
+        let (reporter, mut has_problem) = (self.store.reporter_of(ProblemKind::WorkFailing), false);
         loop {
             let due = schedule.next_due().filter(|_| running.len() < slots);
             let (alarm, mut ended, mut received) = (schedule.next_alarm(), Vec::new(), None);
@@ -352,7 +362,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 biased;
                 Some(run) = running.next() => ended.push(run),
                 next = observer.recv() => received = Some(next),
-                () = self.stop.clone(), if slots > 0 => {}
+                () = self.stop.clone(), if !schedule.is_stopping() => {}
                 () = self.inbox.posted.notified() => {}
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
                 () = clock::reaches(&self.store, alarm.unwrap_or(SystemTime::UNIX_EPOCH)), if alarm.is_some() => {}
@@ -367,12 +377,21 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             };
             let (clock, now) = (self.store.now(), Instant::now());
             schedule.serve(requests, observer.seen(), now);
-            for (key, next, _) in &ended {
-                schedule.end(key, *next, clock, now);
+            for (key, outcome, _) in &ended {
+                schedule.end(key, outcome, clock, now);
+            }
+            let problem = schedule.problem(self.name(), now);
+            match (
+                std::mem::replace(&mut has_problem, problem.is_some()),
+                problem,
+            ) {
+                (_, Some(details)) => reporter.report(details),
+                (true, None) => reporter.clear(),
+                (false, None) => {}
             }
             schedule.ring(clock, now);
-            if self.stop.clone().now_or_never().is_some() {
-                slots = 0;
+            if !schedule.is_stopping() && self.stop.clone().now_or_never().is_some() {
+                schedule.stop();
             }
             while running.len() < slots
                 && let Some((key, item)) = schedule.begin(term, now)
@@ -380,15 +399,15 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 let span = tracing::debug_span!(target: COMMITS, "run", key = ?item.object.key());
                 running.push(async move {
                     let began = Instant::now();
-                    let next = run_once(work, item, self.timeout).instrument(span).await;
-                    (key, next, began.elapsed())
+                    let outcome = run_once(work, item, self.timeout).instrument(span).await;
+                    (key, outcome, began.elapsed())
                 });
             }
             self.report.send_modify(|report| {
                 report.stats.is_active = true;
                 report.stats.passes += u64::from(has_passed);
                 report.stats.runs += ended.len() as u64;
-                report.stats.failures += ended.iter().filter(|run| run.1.is_none()).count() as u64;
+                report.stats.failures += ended.iter().filter(|run| run.1.is_err()).count() as u64;
                 for (_, _, duration) in &ended {
                     histogram::add(
                         &mut report.stats.durations,
@@ -398,7 +417,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 }
                 schedule.report(observer.seen(), report);
             });
-            if slots == 0 && running.is_empty() {
+            if schedule.is_stopping() && running.is_empty() {
                 return WatchEnd::Stopped;
             }
             // Runs that never wait must not keep the task from noticing a new leader.
@@ -423,22 +442,21 @@ impl Drop for Active<'_> {
         self.1.close();
         self.0.send_modify(|report| {
             let stats = &mut report.stats;
-            (stats.is_active, report.oldest_run_began) = (false, None);
+            (stats.is_active, report.oldest_run_began, report.next_due) = (false, None, None);
+            stats.oldest_failures.clear();
             (stats.keys, stats.scheduled, stats.running, stats.failing) = (0, 0, 0, 0);
         });
     }
 }
 
-/// Returns `None` after a failure.
 async fn run_once<O: Object, W>(
     work: &impl Fn(Item<O>) -> W,
     item: Item<O>,
     limit: Option<Duration>,
-) -> Option<Next>
+) -> Result<Next, String>
 where
     W: Future<Output = Result<Next, Failure>>,
 {
-    let (object, failures) = (Arc::clone(&item.object), item.failures.saturating_add(1));
     let run = async {
         let Some(limit) = limit else {
             return work(item).await;
@@ -446,14 +464,8 @@ where
         let ended = timeout(limit, work(item)).await;
         ended.unwrap_or_else(|_| Err(format!("cancelled at the time limit of {limit:?}").into()))
     };
-    let error = match AssertUnwindSafe(run).catch_unwind().await {
-        Ok(Ok(next)) => return Some(next),
-        Ok(Err(error)) => error,
-        Err(panic) => format!("panicked: {}", panic_text(&*panic)).into(),
-    };
-    // Ever more rarely, so that a long outage does not flood the log.
-    if failures.is_power_of_two() {
-        tracing::warn!(table = O::TABLE, key = ?object.key(), failures, "cannot reconcile, retrying: {error}");
+    match AssertUnwindSafe(run).catch_unwind().await {
+        Ok(outcome) => outcome.map_err(|error| error.to_string()),
+        Err(panic) => Err(format!("panicked: {}", panic_text(&*panic))),
     }
-    None
 }

@@ -11,7 +11,7 @@ use futures_util::FutureExt as _;
 use proposer::Term;
 use store_core::__private::{ExpiringTables as _, ExpiringVisitor};
 use store_core::internal::{handle_for, offline};
-use store_core::{Expires, Kind, Schema, Store, Version, WatchEnd};
+use store_core::{Expires, Kind, ProblemKind, Schema, Store, Version, WatchEnd};
 use tokio::task::{spawn_blocking, yield_now};
 
 use self::settling::Duty;
@@ -131,7 +131,8 @@ impl<S: Schema> Service<S> {
         service
     }
 
-    /// Runs a reconciler while this member leads, like [`Reconciler::run`]. At the shutdown, its runs in progress finish.
+    /// Runs a reconciler while this member leads, like [`Reconciler::run`]. At the shutdown, its runs in progress finish, and the
+    /// waiting cleanups run until the deadline.
     pub fn reconcile<O: Kind<S>, W>(
         &mut self,
         name: &'static str,
@@ -164,6 +165,7 @@ impl<S: Schema> Service<S> {
     /// Runs `work` [while this member leads](while_leading), and cancels it at the shutdown.
     ///
     /// An error, as in an outage of the log, does not end the service: the task logs it, and begins again after a second. A panic does.
+    /// Errors that go on for two minutes are the [problem](Store::health) `work_failing`.
     pub fn leader_task<W>(
         &mut self,
         name: &str,
@@ -311,7 +313,11 @@ impl<S: Schema> Service<S> {
         let leading = async move {
             let work = &*work;
             // `run` reports the end of the store.
-            while_leading(&store, |term| repeat(&status, &own, move || work(term))).await;
+            while_leading(&store, |term| {
+                let reporter = store.reporter_of(ProblemKind::WorkFailing);
+                repeat(&status, &own, reporter, move || work(term))
+            })
+            .await;
             Ok(())
         };
         let leading = self.tasks.until_shutdown(leading.boxed());

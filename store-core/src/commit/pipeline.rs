@@ -51,6 +51,8 @@ pub(crate) struct Pipeline {
     has_state: bool,
     /// The lowest limit that the log has named in a refusal during this leadership.
     refused_above: Option<usize>,
+    /// The number of proposals that the log has refused because its disk was full.
+    pub(crate) refused_for_space: u64,
     incarnation: Incarnation,
     /// The epoch to use if this replica makes the very first transaction.
     first_epoch: Epoch,
@@ -163,6 +165,7 @@ impl Pipeline {
             led_from: Version::ZERO,
             has_state: false,
             refused_above: None,
+            refused_for_space: 0,
             incarnation: Incarnation::ZERO,
             first_epoch: options.first_epoch(),
             committed: root,
@@ -521,6 +524,13 @@ impl Pipeline {
         } = *outcome
         {
             self.refused_above = Some(self.refused_above.map_or(max, |known| known.min(max)));
+        }
+        if let Outcome::Aborted {
+            reason: AbortReason::NoSpace { .. },
+            ..
+        } = outcome
+        {
+            self.refused_for_space += 1;
         }
         let from = outcome.from();
         let mut dropped = take_affected(&mut self.unsettled, from);

@@ -27,11 +27,13 @@ pub(super) struct Facts {
     pub(super) cluster: Option<ClusterStats>,
     /// Why commands through this instance fail. `None` unless the members are instances that share one log.
     pub(super) instance_problems: Option<Vec<String>>,
+    /// What the users of the store have reported.
+    pub(super) reported: Vec<Problem>,
 }
 
 /// Returns the problems in the order of [`ProblemKind::ALL`].
 pub(super) fn diagnose(facts: &Facts) -> Vec<Problem> {
-    let mut found = Findings(Vec::new());
+    let mut found = Findings(facts.reported.clone());
     found.check_store(facts);
     if let Some(log) = &facts.log {
         found.check_log(log);
@@ -194,6 +196,7 @@ mod tests {
             log: None,
             cluster: Some(ClusterStats::default()),
             instance_problems: None,
+            reported: Vec::new(),
         };
         let kinds: Vec<_> = diagnose(&facts).iter().map(|it| it.kind.name()).collect();
         assert_eq!(kinds, ["wedged", "no_state", "no_leader", "over_quota"]);

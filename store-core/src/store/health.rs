@@ -6,7 +6,8 @@ use proposer::{AbortReason, Cluster, Instances, LogStats, Version};
 
 use crate::schema::Schema;
 use crate::store::diagnosis::{Facts, diagnose};
-use crate::store::problem::Problem;
+use crate::store::problem::{Problem, ProblemKind};
+use crate::store::reports::ProblemReporter;
 use crate::store::{Core, Store};
 
 /// # Monitoring
@@ -33,6 +34,32 @@ impl<S: Schema> Store<S> {
     #[must_use]
     pub fn health(&self) -> Vec<Problem> {
         self.core.health()
+    }
+
+    /// Returns a handle with which your program reports a problem of its own, of the kind [`ProblemKind::Program`]. It then shows in
+    /// [`Store::health`], and so in `status` and in the metrics.
+    ///
+    /// ```
+    /// # use store_core::{Meta, Object, Store, schema};
+    /// # #[derive(Debug, serde::Serialize, serde::Deserialize, Object)]
+    /// # struct Job { #[key] id: u64, meta: Meta }
+    /// # schema! { struct Tables { Job } }
+    /// # let store = Store::<Tables>::in_memory()?;
+    /// let billing = store.problem_reporter();
+    /// billing.report("the billing system refuses our key; renew it");
+    /// assert_eq!(store.health().len(), 1);
+    /// billing.clear();
+    /// assert_eq!(store.health(), []);
+    /// # Ok::<_, Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn problem_reporter(&self) -> ProblemReporter {
+        self.reporter_of(ProblemKind::Program)
+    }
+
+    /// For `store-service` and `store-inspect`: like [`Store::problem_reporter`], for a kind of theirs.
+    #[doc(hidden)]
+    pub fn reporter_of(&self, kind: ProblemKind) -> ProblemReporter {
+        self.core.reports.reporter(kind)
     }
 
     /// Returns statistics of the store.
@@ -104,6 +131,7 @@ impl Core {
             instance_problems: cluster
                 .and_then(Cluster::as_instances)
                 .map(Instances::problems),
+            reported: self.reports.all(),
         })
     }
 
@@ -127,6 +155,7 @@ impl Core {
             history_bytes: pipeline.history.bytes(),
             watches,
             watch_misses: shared.watchers.misses(),
+            refused_for_space: pipeline.refused_for_space,
             overdue_flush,
             state_bytes: shared.size.bytes_in_quota(),
             quota: pipeline.quota.map(|quota| quota.bytes),
@@ -164,6 +193,8 @@ pub struct Stats {
     /// How often a commit has visited a watch and delivered nothing. If this grows much faster than `transactions`, many watches filter
     /// a whole table: let them watch a key, a prefix or a range.
     pub watch_misses: u64,
+    /// Number of transactions that the log has refused here because its disk was full.
+    pub refused_for_space: u64,
     /// How long the log has been waiting for its disk, if the flush is [overdue](proposer::LogHealth::overdue_flush).
     pub overdue_flush: Option<Duration>,
     /// Encoded size of the committed state in bytes, without the receipts of commands. `None` if neither a quota nor the log needs it;
@@ -187,6 +218,7 @@ impl Stats {
             history_bytes: 0,
             watches: 0,
             watch_misses: 0,
+            refused_for_space: 0,
             overdue_flush: None,
             state_bytes: None,
             quota: None,

@@ -40,6 +40,7 @@ mod standing;
 mod diagnosis;
 pub(crate) mod health;
 pub(crate) mod problem;
+pub(crate) mod reports;
 
 mod maintenance;
 
@@ -114,6 +115,7 @@ pub(crate) struct Core {
     has_state: AtomicBool,
     /// The tables whose expiry the program runs by itself.
     own_expiry: Mutex<Vec<&'static str>>,
+    reports: reports::Reports,
     /// See [`Store::dispatcher`].
     dispatcher: Mutex<Option<Weak<dyn Any + Send + Sync>>>,
 }

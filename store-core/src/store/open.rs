@@ -72,6 +72,7 @@ impl Core {
             proposer: proposer.into(),
             has_state: AtomicBool::new(false),
             own_expiry: Mutex::default(),
+            reports: super::reports::Reports::default(),
             dispatcher: Mutex::default(),
         });
         let is_read_replica = &core.shared.program.is_read_replica;

@@ -223,4 +223,22 @@ problem_kinds! {
         public: "the states of the members differ",
         advice: "check which members have the right objects before you replace any of them",
     }
+    /// A reconciler, the expiry or another task of a service has failed for two minutes. There is one problem for each of them.
+    WorkFailing {
+        "work_failing", Warning,
+        public: "a reconciler or a task keeps failing",
+        advice: "remove that cause, and the next retry ends this",
+    }
+    /// A listener turns requests down, because the clients have all the connections that the limit on open files allows.
+    TooManyConnections {
+        "too_many_connections", Warning,
+        public: "this member has too many connections",
+        advice: "raise the hard limit on open files, or spread the clients over more members",
+    }
+    /// The program has [reported](crate::Store::problem_reporter) a problem of its own.
+    Program {
+        "program", Warning,
+        public: "the program reports a problem",
+        advice: "the program ends this once that cause has ended",
+    }
 }

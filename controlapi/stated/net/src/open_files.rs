@@ -1,7 +1,8 @@
 //! Divides the process's open files among the listeners, so that the log always has its own. The server exits if the log cannot open its
 //! next file.
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Resource, getrlimit};
+pub use store_inspect::raise_file_limit as raise_limit;
 
 /// Files for the log, for watches that read it, for connections to other managers, and for the process itself.
 const RESERVED_FILES: u64 = 128;
@@ -11,20 +12,6 @@ const SPARE_MAX: u16 = 256;
 const OPEN_PORT_CONNECTIONS_MAX: u16 = 64;
 /// One file each for metrics and the page, and two for gossip, which is relayed.
 const FILES_PER_OPEN_PORT_CONNECTION: u64 = 4;
-/// `OPEN_MAX` of macOS. That system reports no maximum, although it has one.
-const MACOS_FILES_MAX: u64 = 10_240;
-
-/// Raises the limit on open files to the maximum. Call it before any listener is served.
-pub fn raise_limit() {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    let current = if cfg!(target_os = "macos") {
-        Some(maximum.map_or(MACOS_FILES_MAX, |files| files.min(MACOS_FILES_MAX)))
-    } else {
-        maximum
-    };
-    // If this fails, the listeners share the lower limit.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
-}
 
 /// Returns the files that remain for the sockets and for workers. `None` if there is no limit.
 pub(super) fn for_clients(has_remote: bool) -> Option<u64> {

@@ -284,6 +284,15 @@ async fn statistics_cover_the_size_and_the_quota() {
         [&overview["state_bytes"], &overview["quota"]],
         [size, 5_000]
     );
+    store.set_quota(Some(1));
+    let problem = &get(&router, "/api/overview").await["problems"][0];
+    assert_eq!(problem["text"], "the state is above its quota");
+    assert!(
+        problem["advice"]
+            .as_str()
+            .unwrap()
+            .contains("raise the quota")
+    );
 }
 
 #[derive(Serialize, Deserialize)]
@@ -347,9 +356,10 @@ async fn the_metrics_and_the_page_name_the_tasks_of_a_service() {
     }
     let overview = get(&router, "/api/overview").await;
     assert_eq!(overview["reconcilers"][0]["name"], "greeter");
+    assert_eq!(overview["reconcilers"][0]["oldest_failures"], json!([]));
     assert_eq!(
         overview["tasks"],
-        json!([{ "name": "reporter", "is_active": true, "failures": 1 }])
+        json!([{ "name": "reporter", "is_active": true, "failures": 1, "error": "no mail server" }])
     );
 }
 

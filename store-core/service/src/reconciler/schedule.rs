@@ -17,13 +17,17 @@ use tokio::time::Instant;
 use super::backoff::{Backoff, DELAY_MAX};
 use super::item::{Item, Next};
 use super::queue::{Key, Lane, Queue, Turn};
-use super::status::Report;
+use super::status::{KeyFailure, Report};
 use super::succession::{Origin, Sequel, Succession};
 use super::trigger::Requests;
 use super::warning::{ABANDONED, LINGERING, RESTLESS, TOUCHED, Warnings};
+use crate::streak::PROBLEM_AFTER;
 
 /// How long a real change waits after a failure. Without it, a function that stores a new error in each run would spin.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
+
+/// The number of failing keys that the statistics name.
+const NAMED_FAILURES_MAX: usize = 5;
 
 // The thresholds of the warnings. They decide no run.
 const TOUCHED_RUNS: u32 = 10;
@@ -41,7 +45,10 @@ pub(super) struct Schedule<O> {
     unreconciled: BTreeSet<(Version, Key)>,
     /// The `touch` of all entries.
     touched: BTreeSet<(Version, Key)>,
-    failing: usize,
+    /// The keys whose last run has failed, by their first failure in a row.
+    failing: BTreeMap<(Instant, Key), KeyFailure>,
+    /// After a stop: the keys whose cleanups still get a run. No other run begins.
+    last_cleanups: Option<BTreeSet<Key>>,
     /// The number of entries with a `cleanup`.
     cleaning: usize,
     backoff: Backoff,
@@ -63,6 +70,7 @@ struct Entry<O> {
     /// The end of the last run, and of the backoff after it.
     ended: Instant,
     backoff_ends: Instant,
+    failing_since: Option<Instant>,
     /// Runs in a row that have failed, that have followed a touch, and that have succeeded without a rest after them.
     failures: u32,
     touches: u32,
@@ -142,7 +150,8 @@ impl<O: Object> Schedule<O> {
             running: BTreeSet::new(),
             unreconciled: BTreeSet::new(),
             touched: BTreeSet::new(),
-            failing: 0,
+            failing: BTreeMap::new(),
+            last_cleanups: None,
             cleaning: 0,
             backoff,
             debounce,
@@ -173,6 +182,7 @@ impl<O: Object> Schedule<O> {
             waiters: Vec::new(),
             ended: now,
             backoff_ends: now,
+            failing_since: None,
             failures: 0,
             touches: 0,
             restless: 0,
@@ -273,7 +283,54 @@ impl<O: Object> Schedule<O> {
 
     /// Returns when the next key is due.
     pub(super) fn next_due(&self) -> Option<Instant> {
-        self.queue.next_due()
+        self.queue.next_due().filter(|_| !self.is_stopping())
+    }
+
+    pub(super) const fn is_stopping(&self) -> bool {
+        self.last_cleanups.is_some()
+    }
+
+    /// From now on, only the cleanups that wait get a run, because no later leader knows of them. They do not wait for their backoff.
+    pub(super) fn stop(&mut self) {
+        let waits = |entry: &Entry<O>| {
+            let is_retry = entry.failures > 0 && !matches!(entry.state, State::Running { .. });
+            entry.objects.gone_since().is_some() && (!entry.objects.has_begun_cleanup() || is_retry)
+        };
+        let waiting = self.entries.iter().filter(|(_, entry)| waits(entry));
+        self.last_cleanups = Some(waiting.map(|(key, _)| Arc::clone(key)).collect());
+    }
+
+    /// Takes the key of the next run from the queue.
+    fn pop(&mut self, now: Instant) -> Option<Key> {
+        let Some(cleanups) = &mut self.last_cleanups else {
+            return self.queue.pop(now);
+        };
+        let turn = |key: &Key| {
+            let entry = self.entries.get(key)?;
+            match entry.state {
+                State::Scheduled(turn) => entry.objects.gone_since().map(|_| turn),
+                State::Idle | State::Running { .. } => None,
+            }
+        };
+        let (key, turn) = cleanups
+            .iter()
+            .find_map(|key| Some((Arc::clone(key), turn(key)?)))?;
+        cleanups.remove(&key);
+        self.queue.remove(turn);
+        Some(key)
+    }
+
+    /// Describes the key that has failed for the longest time, if that is a problem.
+    pub(super) fn problem(&self, name: &str, now: Instant) -> Option<String> {
+        let ((since, _), KeyFailure { key, error }) = self.failing.first_key_value()?;
+        (now - *since >= PROBLEM_AFTER).then(|| {
+            let others = match self.failing.len() - 1 {
+                0 => String::new(),
+                count => format!(", and fails on {count} more"),
+            };
+            let seconds = (now - *since).as_secs();
+            format!("the reconciler `{name}` has failed on the key {key} for {seconds} s{others}: {error}")
+        })
     }
 
     /// Returns the first time for which a key waits.
@@ -294,7 +351,7 @@ impl<O: Object> Schedule<O> {
 
     /// Begins the run of a key that is due.
     pub(super) fn begin(&mut self, term: Option<Term>, now: Instant) -> Option<(Key, Item<O>)> {
-        let key = self.queue.pop(now)?;
+        let key = self.pop(now)?;
         let entry = known(&mut self.entries, &key);
         let Pending { touch, alarm, .. } = std::mem::take(&mut entry.pending);
         if let Some(time) = alarm {
@@ -310,25 +367,50 @@ impl<O: Object> Schedule<O> {
         Some((key, item))
     }
 
-    /// Ends a run. `next` is `None` if it has failed.
-    pub(super) fn end(&mut self, key: &Key, next: Option<Next>, clock: SystemTime, now: Instant) {
+    /// Ends a run.
+    pub(super) fn end(
+        &mut self,
+        key: &Key,
+        outcome: &Result<Next, String>,
+        clock: SystemTime,
+        now: Instant,
+    ) {
         let entry = known(&mut self.entries, key);
         let State::Running { began } = std::mem::replace(&mut entry.state, State::Idle) else {
             unreachable!("only `end` changes the state of a running key");
         };
         self.running.remove(&(began, Arc::clone(key)));
-        self.failing -= usize::from(entry.failures > 0);
-        self.failing += usize::from(next.is_none());
-        entry.failures = in_a_row(entry.failures, next.is_none());
+        entry.failures = in_a_row(entry.failures, outcome.is_err());
         entry.ended = now;
-        if let Some(next) = next {
-            entry.backoff_ends = now + self.backoff.after(entry.touches.saturating_add(1));
-            self.follow_up(key, next, clock, now);
-        } else {
-            entry.backoff_ends = now + self.backoff.after(entry.failures);
-            entry.pending.planned = Some(entry.backoff_ends);
-            entry.enqueue(key, &mut self.queue, now);
+        match outcome {
+            Ok(next) => {
+                if let Some(since) = entry.failing_since.take() {
+                    self.failing.remove(&(since, Arc::clone(key)));
+                }
+                entry.backoff_ends = now + self.backoff.after(entry.touches.saturating_add(1));
+                self.follow_up(key, *next, clock, now);
+            }
+            Err(error) => self.retry(key, error, now),
         }
+    }
+
+    /// Plans the next run after a failure.
+    fn retry(&mut self, key: &Key, error: &str, now: Instant) {
+        let entry = known(&mut self.entries, key);
+        entry.backoff_ends = now + self.backoff.after(entry.failures);
+        entry.pending.planned = Some(entry.backoff_ends);
+        entry.enqueue(key, &mut self.queue, now);
+
+        let (shown, failures) = (entry.objects.key(), entry.failures);
+        if failures.is_power_of_two() && self.warnings.admits_failure(now) {
+            tracing::warn!(table = O::TABLE, key = ?shown, failures, "cannot reconcile, retrying: {error}");
+        }
+        let failure = KeyFailure {
+            key: format!("{shown:?}"),
+            error: error.to_owned(),
+        };
+        let since = *entry.failing_since.get_or_insert(now);
+        self.failing.insert((since, Arc::clone(key)), failure);
     }
 
     /// Forgets the runs in progress, which were cancelled. A pass must follow.
@@ -341,10 +423,17 @@ impl<O: Object> Schedule<O> {
     /// Updates statistics. The schedule has got all changes up to `seen`.
     pub(super) fn report(&self, seen: Option<Version>, report: &mut Report) {
         report.oldest_run_began = self.running.first().map(|(began, _)| *began);
+        report.next_due = self.next_due();
         report.is_cleaning = self.cleaning > 0;
         let stats = &mut report.stats;
         (stats.keys, stats.running) = (self.entries.len(), self.running.len());
-        (stats.scheduled, stats.failing) = (self.queue.len(), self.failing);
+        (stats.scheduled, stats.failing) = (self.queue.len(), self.failing.len());
+        stats.oldest_failures = self
+            .failing
+            .values()
+            .take(NAMED_FAILURES_MAX)
+            .cloned()
+            .collect();
         let reconciled = match self.unreconciled.first() {
             Some((oldest, _)) => oldest.previous(),
             None => seen,

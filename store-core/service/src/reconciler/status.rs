@@ -18,6 +18,8 @@ const ASK_EVERY: Duration = Duration::from_millis(20);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReconcilerStats {
+    /// The table of its keys.
+    pub table: &'static str,
     /// Whether it works on this member now.
     pub is_active: bool,
     /// Number of keys that it knows.
@@ -30,6 +32,10 @@ pub struct ReconcilerStats {
     pub oldest_run: Option<Duration>,
     /// Number of keys whose last run has failed.
     pub failing: usize,
+    /// The five of them that have failed for the longest time.
+    pub oldest_failures: Vec<KeyFailure>,
+    /// How long the first key that is due has waited for its run. If it keeps growing, the concurrency is too low for the work.
+    pub overdue: Option<Duration>,
     /// Total number of runs that have ended.
     pub runs: u64,
     /// Total number of runs that have failed.
@@ -44,11 +50,22 @@ pub struct ReconcilerStats {
     pub duration_sum: Duration,
 }
 
+/// A key whose last run has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyFailure {
+    /// The key, as `Debug` shows it.
+    pub key: String,
+    /// The error of that run.
+    pub error: String,
+}
+
 /// What the reconciler publishes. An age would be outdated when it is read, so it has a start instead.
 #[derive(Debug, Default)]
 pub(super) struct Report {
     pub(super) stats: ReconcilerStats,
     pub(super) oldest_run_began: Option<Instant>,
+    pub(super) next_due: Option<Instant>,
     /// Whether a cleanup has asked for another run. `stats.reconciled` does not wait for that run.
     pub(super) is_cleaning: bool,
 }
@@ -82,6 +99,10 @@ impl ReconcilerStatus {
         let report = self.report.borrow();
         ReconcilerStats {
             oldest_run: report.oldest_run_began.map(|began| began.elapsed()),
+            overdue: report
+                .next_due
+                .and_then(|due| Instant::now().checked_duration_since(due)),
+            table: self.table,
             ..report.stats.clone()
         }
     }

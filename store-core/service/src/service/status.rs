@@ -18,7 +18,8 @@ pub struct TaskStats {
 #[derive(Debug)]
 pub(super) enum Entry {
     Reconciler(ReconcilerStatus),
-    Task(TaskStats),
+    /// With its last error, while it keeps failing.
+    Task(TaskStats, Option<String>),
 }
 
 /// A handle to observe the tasks of a [`Service`](crate::Service), including those that are added later. Clones are cheap.
@@ -34,7 +35,7 @@ impl ServiceStatus {
     pub fn reconcilers(&self) -> BTreeMap<String, ReconcilerStats> {
         self.select(|entry| match entry {
             Entry::Reconciler(status) => Some(status.stats()),
-            Entry::Task(_) => None,
+            Entry::Task(..) => None,
         })
     }
 
@@ -43,7 +44,16 @@ impl ServiceStatus {
     pub fn tasks(&self) -> BTreeMap<String, TaskStats> {
         self.select(|entry| match entry {
             Entry::Reconciler(_) => None,
-            Entry::Task(stats) => Some(*stats),
+            Entry::Task(stats, _) => Some(*stats),
+        })
+    }
+
+    /// Returns the last error of each such task that has failed within its last minute of work, by its name.
+    #[must_use]
+    pub fn task_errors(&self) -> BTreeMap<String, String> {
+        self.select(|entry| match entry {
+            Entry::Reconciler(_) => None,
+            Entry::Task(_, error) => error.clone(),
         })
     }
 
@@ -63,7 +73,7 @@ impl ServiceStatus {
 
     pub(super) fn activate(&self, name: &str) -> Active {
         let active = Active(self.clone(), name.to_owned());
-        active.change(|stats| stats.is_active = true);
+        active.change(|stats, _| stats.is_active = true);
         active
     }
 
@@ -73,15 +83,23 @@ impl ServiceStatus {
 }
 
 impl Active {
-    pub(super) fn change(&self, change: fn(&mut TaskStats)) {
-        if let Some(Entry::Task(stats)) = self.0.entries().get_mut(&self.1) {
-            change(stats);
+    pub(super) fn fail(&self, error: String) {
+        self.change(|stats, last| (stats.failures, *last) = (stats.failures + 1, Some(error)));
+    }
+
+    pub(super) fn recover(&self) {
+        self.change(|_, last| *last = None);
+    }
+
+    fn change(&self, change: impl FnOnce(&mut TaskStats, &mut Option<String>)) {
+        if let Some(Entry::Task(stats, error)) = self.0.entries().get_mut(&self.1) {
+            change(stats, error);
         }
     }
 }
 
 impl Drop for Active {
     fn drop(&mut self) {
-        self.change(|stats| stats.is_active = false);
+        self.change(|stats, error| (stats.is_active, *error) = (false, None));
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use store_core::ProblemReporter;
 use store_core::internal::COMMITS;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -14,6 +15,7 @@ use tracing::Instrument as _;
 use super::status::{Entry, ServiceStatus, TaskStats};
 use crate::failure::{Failure, panic_text};
 use crate::shutdown::Shutdown;
+use crate::streak::Streak;
 
 /// The pause before a task of the leader begins again after an error.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -73,7 +75,7 @@ impl Tasks {
     /// Like [`Tasks::spawn`], in a span of the highest level, so that each line in the log has the name.
     pub(super) fn spawn_task(&mut self, name: &str, work: Work) {
         let work = work.instrument(tracing::error_span!(target: COMMITS, "task", name));
-        self.spawn(name, Entry::Task(TaskStats::default()), work.boxed());
+        self.spawn(name, Entry::Task(TaskStats::default(), None), work.boxed());
     }
 
     /// Returns the work, which the shutdown cancels.
@@ -130,15 +132,19 @@ impl Tasks {
 }
 
 /// Runs the work of one leadership until it succeeds.
-pub(super) async fn repeat(status: &ServiceStatus, name: &str, work: impl Fn() -> Work) {
-    let (active, mut failures) = (status.activate(name), 0_u64);
-    while let Err(error) = work().await {
-        active.change(|stats| stats.failures += 1);
-        failures += 1;
-        // Ever more rarely, so that a long outage does not flood the log.
-        if failures.is_power_of_two() {
+pub(super) async fn repeat(
+    status: &ServiceStatus,
+    name: &str,
+    reporter: ProblemReporter,
+    work: impl Fn() -> Work,
+) {
+    let (active, mut streak) = (status.activate(name), Streak::new(reporter));
+    while let Err(error) = streak.watch(work(), || active.recover()).await {
+        let error = error.to_string();
+        if let Some(failures) = streak.fail(name, &error) {
             tracing::warn!(failures, "the task has failed, and begins again: {error}");
         }
+        active.fail(error);
         sleep(RETRY_AFTER).await;
     }
 }

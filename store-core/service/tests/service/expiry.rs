@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
 
 use proposer::testing::{Minimal, Random, for_each_seed};
-use proposer::{DropOutcome, Fault, Faulty, Plan, Proposer, Term};
+use proposer::{AbortReason, DropOutcome, Fault, Faulty, Loopback, Plan, Proposer, Term};
 use serde::{Deserialize, Serialize};
 use store_core::{
     Change, Checked, Event, Expires as _, Meta, Object, Query, Read as _, RuleError, Rules, Schema,
@@ -15,7 +15,7 @@ use store_core::{
 };
 use store_service::{TestClock, expire, expire_with_grace};
 use tokio::runtime::Builder;
-use tokio::time::{advance, sleep};
+use tokio::time::{advance, sleep, timeout};
 
 use crate::member::Member;
 
@@ -612,4 +612,74 @@ fn exactly_the_objects_stay_that_something_keeps() {
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
         runtime.block_on(expire_a_random_graph(seed));
     });
+}
+
+/// Regression: a full disk refused all renewals, but took the deletions. So did a hanging disk with many writes in flight.
+#[tokio::test(start_paused = true)]
+async fn no_session_ends_while_only_the_log_keeps_it_from_being_renewed() {
+    const LIFETIME: Duration = Duration::from_secs(15);
+    let full = AbortReason::NoSpace {
+        path: "data".to_owned(),
+        bytes: 1,
+    };
+    // The renewals come every 5 s, and the outage lasts for 40 s.
+    for (faults, other_writes) in [
+        (vec![Fault::Refuse(full); 8], 0),
+        (vec![Fault::Hold], 1_200),
+    ] {
+        let plan = Plan::script(iter::once(Fault::None).chain(faults));
+        let log = Arc::new(Faulty::new(Loopback::new(), plan));
+        let options = TestClock::new().store_options();
+        let store = Store::<Sessions>::with_options(Arc::clone(&log), options).unwrap();
+        tokio::spawn(expire_with_grace::<Session, _>(&store, LIFETIME));
+        sleep(2 * LIFETIME).await;
+        store
+            .update(|tx| tx.create(session(0, Some(tx.now() + LIFETIME))))
+            .unwrap();
+        for id in 1..=other_writes {
+            let store = store.clone();
+            tokio::spawn(
+                async move { store.update_async(|tx| tx.create(session(id, None))).await },
+            );
+        }
+        for round in 0..12 {
+            sleep(4 * SECOND).await;
+            let renewal = store.update_async(|tx| {
+                let until = Some(tx.now() + LIFETIME);
+                tx.modify::<Session>(&0, |it| it.until = until)
+            });
+            _ = tokio::join!(timeout(SECOND, renewal), sleep(SECOND));
+            if round == 7 {
+                log.release();
+            }
+        }
+        assert!(store.view().get::<Session>(&0).is_some(), "{other_writes}");
+        sleep(3 * LIFETIME).await;
+        assert!(store.view().get::<Session>(&0).is_none());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_object_that_stays_is_a_problem() {
+    let options = TestClock::new().store_options();
+    let store = Store::<Sessions>::with_options(Loopback::new(), options).unwrap();
+    tokio::spawn(expire::<Session, _>(&store));
+    let protected = |until| Session {
+        is_protected: true,
+        ..session(0, until)
+    };
+    store
+        .update(|tx| tx.create(protected(Some(tx.now()))))
+        .unwrap();
+    sleep(180 * SECOND).await;
+    let problem = store.health().remove(0).details;
+    assert!(
+        problem.contains("`expiry/session`") && problem.contains("protected"),
+        "{problem}"
+    );
+    store
+        .update(|tx| tx.modify::<Session>(&0, |it| it.until = None))
+        .unwrap();
+    sleep(90 * SECOND).await;
+    assert_eq!(store.health(), []);
 }

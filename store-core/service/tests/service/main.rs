@@ -13,6 +13,7 @@ mod liveness;
 mod member;
 mod ordinary_types;
 mod own_proposer;
+mod problems;
 mod quota;
 mod reconciler;
 mod reconciler_changes;

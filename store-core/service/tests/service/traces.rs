@@ -97,3 +97,14 @@ async fn the_default_level_has_a_restore_and_the_name_of_a_failing_reconciler_bu
         "{lines:?}"
     );
 }
+
+/// Regression: 2 000 keys that failed at once wrote 6 000 warnings within two seconds.
+#[tokio::test(start_paused = true)]
+async fn an_outage_does_not_flood_the_log() {
+    let ((log, _guard), store) = (Log::of("warn"), store());
+    (0..200).for_each(|id| _ = set(&store, id, 0));
+    let reconciler = Reconciler::new(&store, Query::<Counter>::all());
+    tokio::spawn(reconciler.run(async |_| Err("no route".into())));
+    tokio::time::sleep(std::time::Duration::from_secs(50)).await;
+    assert_eq!(log.lines().len(), 10);
+}

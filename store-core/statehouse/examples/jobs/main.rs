@@ -216,10 +216,10 @@ async fn main() {
     if let Some(command) = &args.command {
         command.run_and_exit::<Tables>(&args.store);
     }
-    let filter = std::env::var("RUST_LOG").unwrap_or("info,openraft=off".into());
-    let log = tracing_subscriber::fmt().with_env_filter(filter);
-    log.with_ansi(false).log_internal_errors(false).init();
-    if let Err(error) = run(args).await {
+    let log = statehouse::cli::start_log();
+    let served = run(args).await;
+    drop(log); // This writes its last lines.
+    if let Err(error) = served {
         eprintln!("error: {error}");
         std::process::exit(1);
     }

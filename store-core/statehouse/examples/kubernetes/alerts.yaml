@@ -97,6 +97,27 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The pod {{ $labels.instance }} has the problem {{ $labels.kind }}. `status` shows what to do.
+      - alert: JobsUnusable
+        # This rule and the next one cover each problem that has no rule above, also those of later releases.
+        expr: store_problems{job="jobs", severity!="warning", kind!~"no_state|log_halted"} > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The pod {{ $labels.instance }} has the problem {{ $labels.kind }}. `status` shows what to do.
+      - alert: JobsProblem
+        expr: |
+          store_problems{job="jobs", severity="warning",
+            kind!~"commands_fail|state_rescued|member_silent|no_vote|member_without_vote|checkpoint_failing|member_differs|canary_leads|unknown_fields"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The pod {{ $labels.instance }} has the problem {{ $labels.kind }}. `status` shows what to do.
+      - alert: JobsPodDown
+        expr: up{job="jobs"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The pod {{ $labels.instance }} does not answer, so its problems are unknown.
       - alert: JobsBackupOverdue
         # The metric comes from kube-state-metrics. The alert fires three hours after the last backup, and also if there is none.
         expr: absent(time() - kube_cronjob_status_last_successful_time{namespace="prod", cronjob="jobs-backup"} < 90 * 60)

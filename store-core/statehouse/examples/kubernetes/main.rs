@@ -10,7 +10,6 @@ use clap::Parser;
 use statehouse::cli::{StoreCommand, StoreSettings};
 use statehouse::inspect::serve;
 use statehouse::service::{Failure, Service, Shutdown};
-use tracing_subscriber::EnvFilter;
 
 /// Runs jobs
 #[derive(Parser)]
@@ -38,10 +37,9 @@ async fn main() -> std::io::Result<()> {
         command.run_and_exit::<service::Tables>(&settings.store);
     }
     let shutdown = Shutdown::on_sigterm(Duration::from_secs(4))?;
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| "info,openraft=off".into());
-    let log = tracing_subscriber::fmt().with_env_filter(filter);
-    log.with_ansi(false).log_internal_errors(false).init();
+    let log = statehouse::cli::start_log();
     let served = run(settings, shutdown).await;
+    drop(log); // This writes its last lines.
     let served = served.inspect_err(|error| eprintln!("error: {error}"));
     std::process::exit(served.is_err().into())
 }

@@ -1,17 +1,21 @@
 //! Reads the body of a request as a command, within a limit.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::Json;
 use axum::body::{Body, BodyDataStream, Bytes};
+use axum::extract::rejection::JsonRejection;
 use axum::extract::{DefaultBodyLimit, FromRequest as _, Request};
 use axum::http::StatusCode;
 use futures_util::StreamExt as _;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use store_core::internal::json_fields::{self, Refused, count_values, is_permutation};
 use store_core::internal::offline::excerpt;
 use store_service::internal::http_forms::BAD_REQUEST;
+use store_service::internal::{Flaw, note_turned_down};
+use store_service::{Commands, ContextCommand};
 use tokio::time::timeout;
 
 use crate::error::{COMMAND_TOO_LARGE, HttpError};
@@ -20,30 +24,65 @@ use crate::error::{COMMAND_TOO_LARGE, HttpError};
 const JSON_FACTOR: usize = 4;
 /// Some editors write it, and RFC 8259 lets a parser ignore it.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+/// The log names this many fields of a request that is no command.
+const NAMES_MAX: usize = 5;
 /// The rest of a refused body is discarded for this long, as in nginx.
 const LINGER_TIME: Duration = Duration::from_secs(30);
 
-/// Reads a command whose encoding may have `max` bytes.
-pub(crate) async fn read<C: Serialize + DeserializeOwned>(
+/// Reads a command. If it turns the request down, it tells `commands`.
+pub(crate) async fn read<C: ContextCommand>(
+    commands: &Commands<C>,
     request: Request,
-    max: usize,
 ) -> Result<C, HttpError> {
     let (head, body) = request.into_parts();
-    let json = collect(body, max.saturating_mul(JSON_FACTOR)).await?;
+    let max = commands.options().command_bytes_max;
+    let noted = |flaw| move |error: &HttpError| note_turned_down(commands, flaw, error.text());
+    let json = collect(body, max.saturating_mul(JSON_FACTOR))
+        .await
+        .inspect_err(noted(Flaw::Other))?;
     // Each value takes a byte of the encoding, but can take hundreds once it is decoded.
     if json.len() > max && count_values(&json) > max {
-        return Err(too_large(max, "values"));
+        return Err(too_large(max, "values")).inspect_err(noted(Flaw::Other));
     }
     let mut request = Request::from_parts(head, json.clone().into());
     DefaultBodyLimit::disable().apply(&mut request);
-    match Json::from_request(request, &()).await {
-        Ok(Json(command)) => check_fields(&json, &command).map(|()| command),
-        Err(rejection) => Err(HttpError::coded(
-            rejection.status(),
-            BAD_REQUEST,
-            excerpt(&rejection.body_text()),
-        )),
+    let Json::<C>(command) = Json::from_request(request, &())
+        .await
+        .map_err(|rejection| {
+            // The decoder's text may quote a secret, so only the client gets it.
+            match rejection {
+                JsonRejection::JsonDataError(_) => {
+                    note_turned_down(commands, Flaw::Misfit, &misfit(&json))
+                }
+                _ => note_turned_down(
+                    commands,
+                    Flaw::Other,
+                    "its body is not JSON, or is not declared as JSON",
+                ),
+            }
+            HttpError::coded(
+                rejection.status(),
+                BAD_REQUEST,
+                excerpt(&rejection.body_text()),
+            )
+        })?;
+    if !command.drops_unknown_fields() {
+        check_fields(&json, &command).inspect_err(noted(Flaw::Misfit))?;
     }
+    Ok(command)
+}
+
+/// Describes JSON that is no command, by its outermost names alone.
+fn misfit(json: &[u8]) -> String {
+    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_slice(json).unwrap_or_default();
+    let names: String = fields
+        .keys()
+        .take(NAMES_MAX)
+        .flat_map(|name| [" `", name, "`"])
+        .collect();
+    excerpt(&format!(
+        "the command{names} is unknown, lacks a field, or has a value of another type"
+    ))
 }
 
 /// Refuses a field that the command would lose, such as a `dry_run` that this release does not know.

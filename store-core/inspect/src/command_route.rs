@@ -12,7 +12,7 @@ use store_core::{Committed, Kind, Version};
 use store_service::internal::http_forms::{
     ASK, CODE, FOLLOWER, LEADER, MAYBE_RETRY, Outcome, PATH, PATH_WITHOUT_ID, ROLE, Reply, SINCE,
 };
-use store_service::internal::{latest_version, leads, own_version};
+use store_service::internal::{Flaw, latest_version, leads, note_turned_down, own_version};
 use store_service::{Commands, ContextCommand, Receipt, RequestId};
 
 use crate::error::{HttpError, UNREADABLE_REPLY, negotiate, wants_json};
@@ -87,16 +87,16 @@ async fn with_id<C: ContextCommand>(
 where
     Receipt: Kind<C::Schema>,
 {
-    let (headers, max) = (
-        request.headers().clone(),
-        commands.options().command_bytes_max,
-    );
-    let error = match (path, command_body::read(request, max).await) {
+    let headers = request.headers().clone();
+    let error = match (path, command_body::read(&commands, request).await) {
         (Ok(path), Ok(command)) => {
             return serve_command(&commands, &path.request_id, &command, &headers).await;
         }
-        (Err(rejection), _) => HttpError::bad_request(rejection.body_text()),
         (_, Err(error)) => error,
+        (Err(rejection), Ok(_)) => {
+            note_turned_down(&commands, Flaw::Other, "its ID is not valid");
+            HttpError::bad_request(rejection.body_text())
+        }
     };
     respond(&commands, Err(error), &headers)
 }
@@ -105,11 +105,8 @@ async fn without_id<C: ContextCommand>(commands: Commands<C>, request: Request) 
 where
     Receipt: Kind<C::Schema>,
 {
-    let (headers, max) = (
-        request.headers().clone(),
-        commands.options().command_bytes_max,
-    );
-    match command_body::read(request, max).await {
+    let headers = request.headers().clone();
+    match command_body::read(&commands, request).await {
         Ok(command) => serve_command_without_id(&commands, &command, &headers).await,
         Err(error) => respond(&commands, Err(error), &headers),
     }

@@ -54,6 +54,10 @@ impl HttpError {
         Self { status, problem }
     }
 
+    pub(crate) fn text(&self) -> &str {
+        &self.problem.detail
+    }
+
     pub(crate) fn with_outcome(mut self, outcome: Outcome) -> Self {
         self.problem.outcome = Some(outcome);
         self

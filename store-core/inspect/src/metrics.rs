@@ -113,6 +113,7 @@ const RECONCILER: &[Metric<ReconcilerStats>] = &[
 #[rustfmt::skip]
 const COMMANDS: &[Metric<CommandStats>] = &[
     ("command_calls_running", Gauge, "Calls in progress on this member.", |of| of.running),
+    ("command_requests_turned_down", Counter, "HTTP requests that were malformed, too large, or no command of this release.", |of| of.turned_down),
 ];
 #[rustfmt::skip]
 const TASK: &[Metric<TaskStats>] = &[

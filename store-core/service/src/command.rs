@@ -47,6 +47,15 @@ pub trait TypedCommand: Serialize + DeserializeOwned + Send + Sync + 'static {
         &self,
         tx: &mut WriteTx<'_, Self::Schema>,
     ) -> Result<Self::Reply, ExecuteError<Self::Error>>;
+
+    /// Whether this command may run without the fields that this release does not know. By default, such a request is turned down,
+    /// because the field could be a `dry_run`.
+    ///
+    /// Return true for a report of an agent, so that it still counts after a rollback of the service. If its retry reaches another release
+    /// than its first attempt, it may end as [`CommandError::IdReused`], but it never runs twice.
+    fn drops_unknown_fields(&self) -> bool {
+        false
+    }
 }
 
 /// Options of [`Commands`](crate::Commands). All members should have the same.
@@ -251,6 +260,17 @@ impl<E: Refusal> CommandError<E> {
 }
 
 impl<E> CommandError<E> {
+    /// Whether the command, its changes or its reply exceed a limit.
+    pub(crate) const fn is_about_size(&self) -> bool {
+        matches!(
+            self,
+            Self::TooLarge { .. }
+                | Self::ReplyTooLarge { .. }
+                | Self::ChangesTooLarge { .. }
+                | Self::TooManyChanges { .. }
+        )
+    }
+
     /// Returns the details that the text leaves out.
     pub(crate) fn hidden_cause(&self) -> Option<&str> {
         match self {

@@ -31,7 +31,10 @@ pub struct CommandStats {
     pub over_quota: u64,
     /// Total number of calls whose future was dropped before they ended.
     pub cancelled: u64,
-    /// A histogram of the durations of all these calls. Each bucket has an upper bound, and the number of calls that took longer than the
+    /// Total number of HTTP requests that have not become a call, because they were malformed, too large, or no command of this release.
+    /// They have no name, so [`Commands::stats_by_name`](crate::Commands::stats_by_name) leaves them out.
+    pub turned_down: u64,
+    /// A histogram of the durations of all calls. Each bucket has an upper bound, and the number of calls that took longer than the
     /// previous bound but not longer than this one. The last bound is [`Duration::MAX`].
     pub durations: Vec<(Duration, u64)>,
     /// The sum of these durations.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use proposer::{Cluster, ForwardError};
-use store_core::{Committed, Epoch, Kind, Schema, Store, Version};
+use store_core::{Committed, Epoch, Kind, ProblemKind, Schema, Store, Version};
 use tokio::time::timeout;
 
 use crate::command::{CommandError, CommandOptions};
@@ -25,6 +25,7 @@ use crate::receipt::Receipt;
 use crate::refusal::Refusal;
 use crate::request_id::RequestId;
 use crate::result::decode_result;
+use crate::turned_down::{Flaw, TurnedDown};
 
 /// Pause between two attempts: short compared with an election.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
@@ -65,6 +66,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 pub struct Commands<C: ContextCommand> {
     executor: Arc<Executor<C>>,
     recorder: Arc<Recorder>,
+    turned_down: Arc<TurnedDown>,
     caller: Option<Arc<str>>,
 }
 
@@ -143,6 +145,9 @@ where
         Self {
             executor,
             recorder: Arc::new(Recorder::new()),
+            turned_down: Arc::new(TurnedDown::new(
+                store.reporter_of(ProblemKind::UnknownCommands),
+            )),
             caller: None,
         }
     }
@@ -212,6 +217,7 @@ where
     pub fn stats(&self) -> CommandStats {
         let store = &self.executor.store;
         let mut stats = self.recorder.stats().0.clone();
+        stats.turned_down = self.turned_down.count();
         stats.oldest_receipt_age = store
             .try_view()
             .ok()
@@ -239,6 +245,9 @@ where
                 cause,
                 "a command has no usable result"
             );
+        }
+        if let Some(error) = ended.as_ref().err().filter(|it| it.is_about_size()) {
+            self.turned_down.log(&format!("{name}: {error}"));
         }
         let is_in_doubt = attempts.is_in_doubt || attempts.is_running;
         let ended = ended.map_err(|error| match error {
@@ -443,6 +452,7 @@ impl<C: ContextCommand> Clone for Commands<C> {
         Self {
             executor: Arc::clone(&self.executor),
             recorder: Arc::clone(&self.recorder),
+            turned_down: Arc::clone(&self.turned_down),
             caller: self.caller.clone(),
         }
     }
@@ -479,6 +489,12 @@ pub async fn latest_version<C: ContextCommand>(
 #[must_use]
 pub fn own_version<C: ContextCommand>(commands: &Commands<C>) -> Version {
     commands.executor.store.view().version()
+}
+
+/// Counts and logs a request that has not become a call. `why` must have none of its values. For `store-inspect`.
+#[doc(hidden)]
+pub fn note_turned_down<C: ContextCommand>(commands: &Commands<C>, flaw: Flaw, why: &str) {
+    commands.turned_down.note(flaw, why);
 }
 
 /// Returns whether this member leads; `None` without a cluster. For `store-inspect`.

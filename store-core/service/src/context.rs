@@ -61,6 +61,11 @@ pub trait ContextCommand: Serialize + DeserializeOwned + Send + Sync + 'static {
         tx: &mut WriteTx<'_, Self::Schema>,
         context: &CommandContext<'_, Self::State>,
     ) -> Result<Self::Reply, ExecuteError<Self::Error>>;
+
+    /// Like [`TypedCommand::drops_unknown_fields`].
+    fn drops_unknown_fields(&self) -> bool {
+        false
+    }
 }
 
 /// What a command knows beside its transaction.
@@ -87,5 +92,9 @@ impl<C: TypedCommand> ContextCommand for C {
         _: &CommandContext<'_, ()>,
     ) -> Result<C::Reply, ExecuteError<C::Error>> {
         self.execute(tx)
+    }
+
+    fn drops_unknown_fields(&self) -> bool {
+        TypedCommand::drops_unknown_fields(self)
     }
 }

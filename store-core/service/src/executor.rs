@@ -66,7 +66,7 @@ where
         let forwarded = command
             .as_ref()
             .ok()
-            .filter(|_| origin == Origin::Forwarded);
+            .filter(|it| origin == Origin::Forwarded && !it.drops_unknown_fields());
         let unknown = forwarded.and_then(|command| unknown_field(&request.command, command));
         let (state, caller) = (&self.state, request.caller.as_deref());
         let context = CommandContext { state, caller };

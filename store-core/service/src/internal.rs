@@ -2,7 +2,8 @@
 
 pub mod http_forms;
 
-pub use crate::commands::{latest_version, leads, own_version};
+pub use crate::commands::{latest_version, leads, note_turned_down, own_version};
 pub use crate::comparison::tracked::{ReachedState, TrackedState};
 pub use crate::finite::check_finite;
 pub use crate::first_use::FirstUse;
+pub use crate::turned_down::Flaw;

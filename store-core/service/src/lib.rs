@@ -103,6 +103,7 @@ mod failure;
 mod fingerprint;
 mod finite;
 mod histogram;
+mod log_limit;
 
 mod clock;
 mod leading;
@@ -133,6 +134,7 @@ mod receipt;
 
 mod command_stats;
 mod command_thread;
+mod turned_down;
 
 mod executor;
 

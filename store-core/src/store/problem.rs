@@ -229,6 +229,12 @@ problem_kinds! {
         public: "a reconciler or a task keeps failing",
         advice: "remove that cause, and the next retry ends this",
     }
+    /// In the last minute, this member has turned down ten commands or more for an unknown field or variant, or a value of another type.
+    UnknownCommands {
+        "unknown_commands", Warning,
+        public: "clients keep sending commands that this release does not know",
+        advice: "start the release that knows them, or take those clients back",
+    }
     /// A listener turns requests down, because the clients have all the connections that the limit on open files allows.
     TooManyConnections {
         "too_many_connections", Warning,

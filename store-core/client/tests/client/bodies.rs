@@ -1,6 +1,7 @@
 //! Commands and replies that JSON or the route cannot take.
 
 use std::assert_matches;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use statehouse::inspect::{command_route, command_route_without_id};
@@ -9,6 +10,7 @@ use statehouse::service::Refusal;
 use store_client::{ClientError, SendError};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+use tokio::time::{pause, resume, sleep};
 
 use crate::service::{Tables, assert_has, client, listen, soon, store};
 
@@ -20,6 +22,7 @@ enum Ask {
     Note(String),
     Any(serde_json::Value),
     Pay { amount: u8 },
+    Report { load: u8 },
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
@@ -38,7 +41,12 @@ impl TypedCommand for Ask {
             Self::Invert(number) => Ok(Some(number.recip())),
             Self::RefuseWithInverse(number) => Err(Limit(Some(number.recip())).into()),
             Self::Flag(_) | Self::Note(_) | Self::Any(_) | Self::Pay { .. } => Ok(None),
+            Self::Report { load } => Ok(Some(f64::from(*load))),
         }
+    }
+
+    fn drops_unknown_fields(&self) -> bool {
+        matches!(self, Self::Report { .. })
     }
 }
 
@@ -148,4 +156,50 @@ async fn the_error_of_a_malformed_command_quotes_little() {
     assert!(answer.len() < 1_000, "{}", answer.len());
     assert_has(&answer, "Flag: invalid type: string");
     assert_has(&answer, "expected a boolean at line 1 column");
+}
+
+#[tokio::test]
+async fn a_command_may_drop_its_unknown_fields() {
+    let answer = post(
+        serve().await,
+        "/requests",
+        r#"{"Report":{"load":3,"disk":7}}"#,
+    )
+    .await;
+    assert_has(&answer, r#"{"value":3.0,"#);
+}
+
+/// After a rollback, all heartbeats were turned down, and the service showed nothing.
+#[tokio::test]
+async fn requests_that_are_turned_down_count_and_steady_misfits_are_a_problem() {
+    let store = store();
+    let commands = Commands::<Ask>::new(&store);
+    let port = listen(command_route_without_id(commands.clone())).await;
+    let skip = async |seconds| {
+        pause();
+        sleep(Duration::from_secs(seconds)).await;
+        resume();
+    };
+    let later_field = r#"{"Pay":{"amount":1,"dry_run":"secret"}}"#;
+    for (body, interval, named) in [
+        ("no JSON", 0, None),
+        (later_field, 10, None),
+        (later_field, 1, Some("`Pay.dry_run`")),
+        (r#"{"Later":"secret"}"#, 1, Some("`Later`")),
+        (r#"{"Flag":"secret"}"#, 1, Some("`Flag`")),
+    ] {
+        for _ in 0..12 {
+            skip(interval).await;
+            post(port, "/requests", body).await;
+        }
+        let problems = Vec::from_iter(store.health().iter().map(ToString::to_string));
+        assert_eq!(problems.len(), usize::from(named.is_some()), "{body}");
+        if let Some(named) = named {
+            assert_has(&problems[0], named);
+            assert!(!problems[0].contains("secret"), "{problems:?}");
+        }
+        skip(61).await;
+        assert_eq!(store.health(), []);
+    }
+    assert_eq!(commands.stats().turned_down, 60);
 }

@@ -402,7 +402,7 @@ impl<O: Object> Schedule<O> {
         entry.enqueue(key, &mut self.queue, now);
 
         let (shown, failures) = (entry.objects.key(), entry.failures);
-        if failures.is_power_of_two() && self.warnings.admits_failure(now) {
+        if failures.is_power_of_two() && self.warnings.failures.admits(now) {
             tracing::warn!(table = O::TABLE, key = ?shown, failures, "cannot reconcile, retrying: {error}");
         }
         let failure = KeyFailure {

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::log_limit::LogLimit;
+
 /// Minimum interval between two warnings of one kind.
 const INTERVAL: Duration = Duration::from_mins(10);
 
@@ -17,27 +19,15 @@ pub(super) const LINGERING: &str = "the function still asks for runs of an objec
 pub(super) const ABANDONED: &str = "a cleanup still asks for runs, but a new object has its key and waits no longer; \
     if `is_gone`, return `Next::Done`, or an error to make the new object wait";
 
-/// An outage lets all keys fail at once, so only this many failures are logged in a minute.
-const FAILURES_PER_MINUTE: u32 = 10;
-
 #[derive(Default)]
 pub(super) struct Warnings {
     /// When each message was last logged.
     logged_at: BTreeMap<&'static str, Instant>,
-    /// When the current minute began, and the failures in it.
-    failures: Option<(Instant, u32)>,
+    /// An outage lets all keys fail at once.
+    pub(super) failures: LogLimit,
 }
 
 impl Warnings {
-    /// Whether to log a failure now.
-    pub(super) fn admits_failure(&mut self, now: Instant) -> bool {
-        self.failures
-            .take_if(|(began, _)| now - *began >= Duration::from_mins(1));
-        let (_, count) = self.failures.get_or_insert((now, 0));
-        *count = count.saturating_add(1);
-        *count <= FAILURES_PER_MINUTE
-    }
-
     /// Whether to log the message now.
     pub(super) fn is_due(&mut self, message: &'static str, now: Instant) -> bool {
         let is_due = self

@@ -185,6 +185,37 @@ async fn another_command_with_the_same_id_or_with_an_unknown_field_is_refused() 
 }
 
 #[tokio::test]
+async fn an_earlier_leader_runs_a_command_that_may_drop_its_unknown_fields() {
+    #[derive(Serialize, Deserialize)]
+    struct Report {
+        queue: u8,
+    }
+
+    impl TypedCommand for Report {
+        type Schema = Tables;
+        type Reply = String;
+        type Error = Unwanted;
+
+        fn execute(&self, tx: &mut WriteTx<'_, Tables>) -> Result<String, ExecuteError<Unwanted>> {
+            Increment::Plain.execute(tx)
+        }
+
+        fn drops_unknown_fields(&self) -> bool {
+            true
+        }
+    }
+
+    let (store, _) = following(Vec::new());
+    let later = Second {
+        is_urgent: true,
+        ..second()
+    };
+    let reply = send::<Report, _>(&store, &later).await.unwrap();
+    assert_eq!(send::<Second, _>(&store, &later).await, Ok(reply));
+    assert_eq!(value(&store), 1);
+}
+
+#[tokio::test]
 async fn a_receipt_as_release_0_2_2_wrote_it_is_recognized_with_any_default() {
     let store = store();
     let reply = send::<First, _>(&store, &first()).await;

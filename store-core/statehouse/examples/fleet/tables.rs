@@ -99,4 +99,9 @@ impl ContextCommand for Request {
         }
         Ok(())
     }
+
+    /// An agent's report may gain fields, and must still count after a rollback of the service.
+    fn drops_unknown_fields(&self) -> bool {
+        matches!(self, Self::Finish { .. })
+    }
 }

@@ -38,6 +38,8 @@ pub struct LogStats {
     /// When an epoch has last begun after a restart or a failover of the database that the previous leader has not survived, or after
     /// a halt whose writes an operator has given up. Nobody can tell whether writes were lost then.
     pub last_unwitnessed_epoch: Option<SystemTime>,
+    /// How long the log's thread has stood still, once that is a minute or more. A pause of the whole process does not count.
+    pub standstill: Option<Duration>,
 }
 
 impl Default for LogStats {
@@ -58,6 +60,7 @@ impl Default for LogStats {
             is_halted: false,
             rescued_versions: Vec::new(),
             last_unwitnessed_epoch: None,
+            standstill: None,
         }
     }
 }

@@ -6,10 +6,13 @@ mod receive;
 mod send;
 
 use std::io;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use proposer::DatabaseProblem;
 use proposer::internal::threads;
 use tokio::runtime::{self, Runtime};
@@ -48,7 +51,7 @@ impl Control {
         let own = Arc::clone(shared);
         let thread = threads::builder("postgres-control").spawn(move || {
             own.adopt_thread();
-            runtime.block_on(run(&own, beginning, ended));
+            runtime.block_on(fail_on_panic(Arc::clone(&own), run(&own, beginning, ended)));
             // A lookup that hangs must not hold up the stop.
             runtime.shutdown_background();
         });
@@ -85,6 +88,14 @@ impl Drop for Control {
     }
 }
 
+/// Runs a task without which the instance would look alive, but do no work.
+async fn fail_on_panic(shared: Arc<Shared>, task: impl Future<Output = ()>) {
+    if AssertUnwindSafe(task).catch_unwind().await.is_err() {
+        shared.has_lost_control.store(true, Ordering::Release);
+        shared.wake_driver();
+    }
+}
+
 async fn run(shared: &Arc<Shared>, beginning: oneshot::Receiver<()>, ended: oneshot::Receiver<()>) {
     if beginning.await.is_err() {
         return;
@@ -97,7 +108,8 @@ async fn run(shared: &Arc<Shared>, beginning: oneshot::Receiver<()>, ended: ones
         receive: Arc::new(move |hint| receive::take_hint(&own, hint)),
     });
     let session = Arc::new(Session::new(&shared.dialer, Reach::AnyServer, listener));
-    let sender = tokio::spawn(send::run(Arc::clone(shared), Arc::clone(&session)));
+    let sender = send::run(Arc::clone(shared), Arc::clone(&session));
+    let sender = tokio::spawn(fail_on_panic(Arc::clone(shared), sender));
     tokio::select! {
         biased;
         _ = ended => {}

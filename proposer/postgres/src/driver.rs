@@ -19,6 +19,7 @@ mod doubt;
 mod resume;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Instant;
 
@@ -231,6 +232,9 @@ impl Driver {
     /// Carries out actions until there is none. Returns the time of the next one, or `None` after the end.
     fn run_until_idle(&mut self) -> Result<Option<Instant>> {
         loop {
+            if self.shared.has_lost_control.load(Ordering::Acquire) {
+                return Err(Error::incompatible("a task of this instance has panicked"));
+            }
             match self.next() {
                 Action::Wait(end) => return Ok(Some(end)),
                 Action::End => return Ok(None),

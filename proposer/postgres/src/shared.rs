@@ -5,6 +5,7 @@ pub(crate) mod bulk;
 mod turn;
 
 use std::cell::Cell;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -52,6 +53,8 @@ pub(crate) struct Shared {
     pub(crate) changed: watch::Sender<()>,
     /// It interrupts the statements that are no commits.
     pub(crate) is_stopping: watch::Sender<bool>,
+    /// Whether a task of the control thread has panicked. The driver then ends the instance.
+    pub(crate) has_lost_control: AtomicBool,
 }
 
 /// A panic leaves nothing half done under these locks.
@@ -88,6 +91,7 @@ impl Shared {
             sender: Notify::new(),
             changed: watch::Sender::new(()),
             is_stopping: watch::Sender::new(false),
+            has_lost_control: AtomicBool::new(false),
         }
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use proposer::internal::threads;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
 /// The filter without `RUST_LOG`. The store reports all that matters of openraft.
 const FILTER: &str = "info,openraft=off";
@@ -26,21 +27,33 @@ const LAST_LINES_TIMEOUT: Duration = Duration::from_secs(1);
 /// drop(log); // Before `process::exit`, which would lose the last lines.
 /// ```
 pub fn start_log() -> Log {
-    let queue = Queue::to(io::stdout());
+    let log = Log::to(io::stdout());
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| FILTER.into());
-    let writer = queue.clone();
-    let log = tracing_subscriber::fmt()
+    let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(false)
         .log_internal_errors(false);
-    _ = log.with_writer(move || writer.clone()).try_init();
-    Log(queue)
+    _ = lines.with_writer(log.writer()).try_init();
+    log
 }
 
 /// The handle of [`start_log`]. Dropping it waits up to a second until the lines so far are written. The log goes on afterwards.
 #[derive(Debug)]
 #[must_use = "keep it until the program ends, or the last lines may be lost"]
 pub struct Log(Queue);
+
+/// For `stated`, which has a filter and an output of its own.
+#[doc(hidden)]
+impl Log {
+    pub fn to(out: impl Write + Send + 'static) -> Self {
+        Self(Queue::to(out))
+    }
+
+    pub fn writer(&self) -> BoxMakeWriter {
+        let queue = self.0.clone();
+        BoxMakeWriter::new(move || queue.clone())
+    }
+}
 
 impl Drop for Log {
     fn drop(&mut self) {

@@ -63,6 +63,16 @@ impl Findings {
         if let Some(reason) = &facts.failure {
             self.0.push(Problem::of_failure(reason));
         }
+        // A restart does not help a thread that may be waiting for its disk.
+        if let Some(stood) = facts.log.as_ref().and_then(|log| log.standstill)
+            && facts.overdue_flush.is_none()
+        {
+            let seconds = stood.as_secs();
+            let details = format!(
+                "the thread of this member's log has stood still for {seconds} s, for example in a write to the program's output"
+            );
+            self.add(ProblemKind::LogFailed, details);
+        }
         if facts.is_wedged {
             self.add_plain(ProblemKind::Wedged);
         }

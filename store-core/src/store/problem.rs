@@ -106,7 +106,7 @@ macro_rules! problem_kinds {
 }
 
 problem_kinds! {
-    /// The log has [failed](crate::Store::failure), so nothing commits.
+    /// The log has [failed](crate::Store::failure), or its thread [stands still](proposer::LogStats::standstill), so nothing commits.
     LogFailed {
         "log_failed", Restart,
         public: "the log has failed",

@@ -13,6 +13,7 @@ use stated_grpc::leading::Duties;
 use stated_manager::cluster::{Cluster, Leader};
 use stated_net::inspect::InspectPort;
 use stated_net::{open_files, serve_as, socket};
+use store_cli::Log;
 use store_core::Store;
 use store_objects::Orchestration;
 use tokio::runtime::{Builder, Runtime};
@@ -59,7 +60,7 @@ fn serve(settings: &Settings) -> Result<(), RunError> {
     docker_socket::check_inherited(settings, &settings.listen()?)?;
     open_files::raise_limit();
     let lasting = runtime(Builder::new_multi_thread())?;
-    start_log(settings, &lasting)?;
+    let _log = start_log(settings, &lasting)?;
     let mut process = Process::new(settings, lasting)?;
     let mut next = Ok(Phase::Begin);
     let ended = loop {
@@ -220,10 +221,11 @@ const fn is_last(next: &Result<Phase, RunError>) -> bool {
 }
 
 /// Starts to log to stderr.
-fn start_log(settings: &Settings, workers: &Runtime) -> Result<(), RunError> {
+fn start_log(settings: &Settings, workers: &Runtime) -> Result<Log, RunError> {
+    let output = Log::to(io::stderr());
     let log = tracing_subscriber::fmt()
         .with_env_filter(log_filter::parse(&settings.log)?)
-        .with_writer(io::stderr)
+        .with_writer(output.writer())
         .with_ansi(io::stderr().is_terminal())
         // Its report of a failed write would go to the same output, and panic there.
         .log_internal_errors(false)
@@ -237,7 +239,7 @@ fn start_log(settings: &Settings, workers: &Runtime) -> Result<(), RunError> {
         };
         workers.spawn(reload_log_filter(hangup, filter).boxed());
     }
-    Ok(())
+    Ok(output)
 }
 
 /// Reads the options again at each signal, and uses their log filter. All others need a restart.

@@ -60,7 +60,7 @@ async fn a_change_of_the_raft_settings_logs_that_they_have_no_effect() {
         })
         .await;
     }
-    manager.kill();
+    manager.server.ask_to_end();
     let log = manager.log();
     let warnings: Vec<_> = log
         .lines()

@@ -503,7 +503,13 @@ impl Proposer for Raft {
         }
         let overdue_flush = self.shared.peers.flushes.overdue();
         // Only a storage on disk has a vault.
-        let stats = self.vault.as_ref().map(|_| self.shared.log_stats().clone());
+        let mut stats = self.vault.as_ref().map(|_| self.shared.log_stats().clone());
+        if let Some(stats) = &mut stats {
+            stats.standstill = self
+                .shared
+                .pulse
+                .standstill(&self.shared.peers.flushes.clock);
+        }
         LogHealth {
             overdue_flush,
             stats,

@@ -8,6 +8,7 @@ pub(crate) mod flushes;
 pub(crate) mod intake;
 mod lease;
 pub(crate) mod peers;
+mod pulse;
 pub(crate) mod stored_positions;
 
 use std::collections::BTreeMap;
@@ -33,6 +34,7 @@ use crate::shared::calls::Calls;
 use crate::shared::campaign::Campaign;
 use crate::shared::intake::{DiskState, Intake, Role};
 use crate::shared::peers::Peers;
+use crate::shared::pulse::Pulse;
 use crate::shared::stored_positions::Stored;
 
 pub(crate) struct MemberState {
@@ -51,6 +53,7 @@ pub(crate) struct MemberState {
     /// Wakes the task that writes accepted proposals to the log.
     pub(crate) queued: Notify,
     pub(crate) bursts: Arc<Bursts>,
+    pub(crate) pulse: Pulse,
     /// Wakes the thread, so that it stops.
     pub(crate) stopping: Notify,
     /// Wakes the thread, so that it ends because the cluster has removed this member.
@@ -148,6 +151,7 @@ impl MemberState {
             history: Mutex::new(history),
             queued: Notify::new(),
             bursts: Arc::default(),
+            pulse: Pulse::default(),
             stopping: Notify::new(),
             removed: Notify::new(),
             outlives_removal: AtomicBool::new(false),

@@ -15,6 +15,7 @@ mod logins;
 mod old_primary;
 mod operations;
 mod outages;
+mod panics;
 mod pod;
 mod releases;
 mod repair;

@@ -5,6 +5,8 @@ pub mod backup;
 #[cfg(unix)]
 pub mod files;
 pub mod limits;
+#[cfg(feature = "listen")]
+pub mod listen;
 pub mod pem;
 pub mod saved_header;
 pub mod threads;

@@ -14,13 +14,13 @@ use futures_util::FutureExt as _;
 use store_core::internal::catch_no_state;
 use store_core::{ProblemKind, Schema};
 use store_service::Service;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, lookup_host};
 
 use crate::error::{HttpError, negotiate, wants_json};
 use crate::listener::{Room, listen};
 
-/// Listens at an address, such as `0.0.0.0:8100`, and serves the routes as the task `http/ADDRESS`. Returns the address, which has the chosen
-/// port if you give 0.
+/// Listens at an address, such as `[::]:8100`, and serves the routes as the task `http/ADDRESS`. Returns the address, which has the chosen
+/// port if you give 0. `[::]` includes IPv4, and also works on a machine without IPv6.
 ///
 /// While the member has no state, a handler ends at its first query of the store, and its request gets status 503. Probes and metrics work
 /// meanwhile.
@@ -40,8 +40,7 @@ pub async fn serve<S: Schema>(
     address: &str,
     routes: Router,
 ) -> io::Result<SocketAddr> {
-    let listener = TcpListener::bind(address).await;
-    let listener = listener.map_err(|error| {
+    let listener = bind(address).await.map_err(|error| {
         io::Error::new(error.kind(), format!("cannot listen at {address}: {error}"))
     })?;
     let address = listener.local_addr()?;
@@ -56,6 +55,15 @@ pub async fn serve<S: Schema>(
     service.early_task(&format!("http/{address}"), server.map(Ok));
     tracing::info!("listening at {address}");
     Ok(address)
+}
+
+/// Listens at the first address of a name that works.
+async fn bind(name: &str) -> io::Result<TcpListener> {
+    let mut listener = Err(io::ErrorKind::AddrNotAvailable.into());
+    for address in lookup_host(name).await? {
+        listener = listener.or_else(|_| proposer::internal::listen::listen(address));
+    }
+    TcpListener::from_std(listener?)
 }
 
 async fn unless_without_state(request: Request, next: Next) -> Response {

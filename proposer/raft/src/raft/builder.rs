@@ -265,7 +265,7 @@ impl RaftBuilder {
     }
 
     /// Listens at this `HOST:PORT` instead of the member's own address in the [list](Self::members). The other members still use the
-    /// listed one. A member in a container or behind NAT needs this, for example with `0.0.0.0:7100`.
+    /// listed one. A member in a container or behind NAT needs this, for example with `[::]:7100`, which includes IPv4.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.settings.listen = Some(address.into());
         self

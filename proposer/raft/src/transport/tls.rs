@@ -102,8 +102,7 @@ impl Tls {
         settings: Settings,
         names: Names,
     ) -> io::Result<Self> {
-        let listener = StdListener::bind(local)?;
-        listener.set_nonblocking(true)?;
+        let listener = proposer::internal::listen::listen(local)?;
         let address = match advertised {
             Some(address) => address,
             None => listener.local_addr()?.to_string(),

@@ -65,7 +65,7 @@ pub(super) struct Flags {
     /// The HOST:PORT of this member in that list
     #[arg(long, env = variable("ADDRESS"), value_parser = text(), help_heading = MEMBERS)]
     pub(super) address: Option<String>,
-    /// Where to listen for the other members. Default: 0.0.0.0:7100
+    /// Where to listen for the other members. Default: port 7100 of all addresses
     #[arg(long, env = variable("LISTEN_MEMBERS"), value_parser = text(), value_name = "ADDRESS", help_heading = MEMBERS)]
     pub(super) listen_members: Option<String>,
     /// The directory with `tls.crt`, `tls.key` and `ca.crt`. Default: /tls

@@ -10,7 +10,7 @@ use crate::prefix::Prefix;
 use crate::settings::StoreSettings;
 use crate::settings::values::{MEMBER_DIR, expect_plain_dir};
 
-const LISTEN: &str = "0.0.0.0:7100";
+const LISTEN: &str = "[::]:7100";
 const TLS_DIR: &str = "/tls";
 const TLS_NAME: &str = "member";
 

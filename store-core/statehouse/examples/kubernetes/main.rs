@@ -18,10 +18,10 @@ struct Settings {
     #[command(flatten)]
     store: StoreSettings,
     /// Where to serve the API and the probes
-    #[arg(long, env, default_value = "0.0.0.0:8100")]
+    #[arg(long, env, default_value = "[::]:8100")]
     listen_http: String,
     /// Where to serve the probes and the metrics, which show no objects
-    #[arg(long, env, default_value = "0.0.0.0:8101")]
+    #[arg(long, env, default_value = "[::]:8101")]
     listen_monitoring: String,
     /// Where to serve the live page, which shows all objects
     #[arg(long, env, default_value = "127.0.0.1:8102")]

@@ -13,6 +13,8 @@ use tokio::time::Instant;
 use crate::error::{ClientError, place};
 use crate::search::LeaderSearch;
 
+/// The server at which a client begins, and to which its mirrors return.
+pub(crate) const HOME: usize = 0;
 /// It outlasts one lost packet.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// A command asks for a newer version than one of this age. A mirror's heartbeats come twice as often.
@@ -117,14 +119,14 @@ impl Client {
         Self(self.0, Some(headers))
     }
 
-    fn of(servers: Vec<Url>, mut options: ClientOptions) -> Result<Self, ClientError> {
+    fn of(mut servers: Vec<Url>, mut options: ClientOptions) -> Result<Self, ClientError> {
         if servers.is_empty() {
             return Err(ClientError::Invalid(
                 "a client needs the URL of a server".to_owned(),
             ));
         }
-        // Many agents with the same list spread over the servers.
-        let first = fastrand::usize(..servers.len());
+        // Many agents with the same list spread over the servers, also when they leave one.
+        fastrand::shuffle(&mut servers);
         let plain = || {
             reqwest::Client::builder()
                 .no_proxy()
@@ -140,8 +142,8 @@ impl Client {
                     .take()
                     .map_or_else(plain, Ok)
                     .map_err(ClientError::connection)?,
-                preferred: first.into(),
-                search: LeaderSearch::at(first),
+                preferred: HOME.into(),
+                search: LeaderSearch::at(HOME),
                 servers,
                 options,
                 version: Mutex::default(),

@@ -58,6 +58,8 @@
 //! - **A view always equals the query's result at its version.** It goes back only if the service loses committed history.
 //! - **A current mirror has everything that was committed more than 14 s ago.** It becomes current with the heartbeat that follows its
 //!   result. The time in which the client's machine is suspended may not count.
+//! - **Mirrors spread over the servers.** Each client takes them in a random order. Two to four minutes after a failure, a resumable
+//!   mirror returns to the first of them, if that can continue its stream. It stays current meanwhile.
 //! - **A refusal, such as status 401, wakes `changed` at once.** If no server gives a stream for a whole `timeout` after it, `changed` and
 //!   `wait_for` return that refusal. The mirror goes on trying, and recovers when the cause ends.
 //! - **An object that does not decode ends the mirror,** and so do a limit, an unknown kind of change, and two keys with the same text,

@@ -8,6 +8,7 @@
 mod task;
 
 mod changes;
+mod homecoming;
 
 mod copy;
 mod freshness;

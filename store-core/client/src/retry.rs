@@ -9,7 +9,7 @@ use store_service::internal::http_forms::FOLLOWER;
 use tokio::time::{Instant, sleep_until};
 
 use crate::answer::{Failed, JSON, Prospect};
-use crate::client::Client;
+use crate::client::{Client, HOME};
 use crate::error::ClientError;
 use crate::leader::has_role;
 
@@ -50,6 +50,14 @@ impl<'a> Retry<'a> {
         let mut retry = Self::new(client);
         retry.server = client.0.search.server.load(Relaxed);
         retry
+    }
+
+    pub(crate) const fn is_at_home(&self) -> bool {
+        self.server == HOME
+    }
+
+    pub(crate) const fn go_home(&mut self) {
+        self.server = HOME;
     }
 
     /// Returns the URL of a path on the server of this attempt.

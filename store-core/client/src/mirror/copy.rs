@@ -59,6 +59,7 @@ pub(super) struct Copier<'a> {
     events: SseDecoder,
     stage: Stage,
     objects: Objects,
+    was_reset: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -117,6 +118,7 @@ impl<'a> Copier<'a> {
                 .as_ref()
                 .map_or(Stage::BeforeResult, |_| Stage::Following),
             objects: resumed.unwrap_or_default(),
+            was_reset: false,
         }
     }
 
@@ -135,12 +137,18 @@ impl<'a> Copier<'a> {
         Ok(None)
     }
 
+    /// Whether the server has begun a whole result.
+    pub(super) const fn was_reset(&self) -> bool {
+        self.was_reset
+    }
+
     fn read(&mut self, message: MessageEvent) -> Result<Option<Step>, ClientError> {
         let event: Event = serde_json::from_str(&message.data).map_err(malformed)?;
         let mut heartbeat = None;
         match (&*event.r#type, self.stage) {
             ("reset", _) => {
                 (self.stage, self.objects) = (Stage::InResult, Objects::default());
+                self.was_reset = true;
                 return Ok(None);
             }
             ("portion", Stage::InResult) => {

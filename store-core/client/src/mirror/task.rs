@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::copy::{Copier, Decode, Objects, Step};
 use super::freshness::{Freshness, PATIENCE};
+use super::homecoming::Homecoming;
 use crate::answer::{EVENTS, Failed, Prospect};
 use crate::client::Client;
 use crate::error::{ClientError, place};
@@ -18,6 +19,9 @@ use crate::retry::Retry;
 
 /// It replaces the timeout of the user's HTTP client, which would cut each stream.
 const STREAM_TIMEOUT: Duration = Duration::from_hours(24 * 365);
+
+const NO_ANSWER: &str = "the server does not answer; if other requests work, a proxy buffers the stream, so turn that off";
+const SILENT: &str = "the stream is silent; if each connection ends like this, a proxy buffers the stream, so turn that off";
 
 /// What the task tells the user. The channel closes when the task has ended.
 #[derive(Clone, Default)]
@@ -64,9 +68,17 @@ impl Task {
 
     async fn run(mut self, client: &Client) {
         let mut retry = Retry::new(client);
+        // Behind a balancer, the one URL may lead to another server after a failure.
+        let mut has_failed = false;
         loop {
             let began = Instant::now();
-            let Err(failed) = self.follow(client, &mut retry).await;
+            let homecoming = Homecoming::new(has_failed || !retry.is_at_home());
+            let followed = self.follow(client, &mut retry, homecoming).await;
+            has_failed = followed.is_err();
+            let Err(failed) = followed else {
+                retry.go_home();
+                continue;
+            };
             self.note_failure(&failed, client.0.options.timeout);
             if self.state.result.is_some() && failed.prospect != Prospect::Nothing {
                 retry.note_lifetime(began.elapsed());
@@ -95,8 +107,13 @@ impl Task {
         self.publish(None);
     }
 
-    /// Reads one connection until it fails.
-    async fn follow(&mut self, client: &Client, retry: &mut Retry<'_>) -> Result<!, Failed> {
+    /// Reads one connection until it fails, or the mirror can return to its first server.
+    async fn follow(
+        &mut self,
+        client: &Client,
+        retry: &mut Retry<'_>,
+        mut homecoming: Homecoming,
+    ) -> Result<(), Failed> {
         let url = retry.url(&self.path)?;
         let ended = |why| ClientError::Connection(format!("{}: {why}", place(&url)));
         let request = retry.request(Method::GET, url.clone()).await?;
@@ -121,12 +138,17 @@ impl Task {
             .map_or_else(|| retry.timeout(), |_| PATIENCE);
         let sent = Instant::now();
         let response = timeout(limit, client.open(request, EVENTS)).await;
-        let mut response = response.map_err(|_| ended("the server does not answer"))??;
+        let mut response = response.map_err(|_| ended(NO_ANSWER))??;
         let delay = sent.elapsed();
         let mut dead_at = Instant::now() + PATIENCE;
         loop {
             let stale_at = self.state.current_until;
-            match timeout_at(stale_at.unwrap_or(dead_at), response.chunk()).await {
+            let piece = tokio::select! {
+                biased;
+                () = homecoming.succeeded() => return Ok(()),
+                piece = timeout_at(stale_at.unwrap_or(dead_at), response.chunk()) => piece,
+            };
+            match piece {
                 Ok(piece) => {
                     let mut bytes = &*piece?.ok_or_else(|| ended("the stream has ended"))?;
                     while let Some(step) = copier.next(&mut bytes)? {
@@ -141,12 +163,13 @@ impl Task {
                         if until.flatten().is_some() {
                             client.0.note_version(step.position.version.get());
                         }
+                        homecoming.consider(client, &self.path, self.decode, &step);
                         self.take(step, until.unwrap_or(self.state.current_until));
                     }
                     dead_at = Instant::now() + PATIENCE;
                 }
                 Err(_) if stale_at.is_some() => self.publish(None),
-                Err(_) => return Err(ended("the stream is silent").into()),
+                Err(_) => return Err(ended(SILENT).into()),
             }
             if self.state.current_until.is_none() && freshness.may_have_drifted() {
                 return Err(ended("the stream is stale").into());

@@ -286,6 +286,7 @@ async fn a_silent_stream_goes_stale_and_is_given_up() {
         mirror.changed().await.unwrap();
     }
     assert_has(&mirror.last_error().unwrap(), "the stream is silent");
+    assert_has(&mirror.last_error().unwrap(), "a proxy buffers");
 }
 
 #[tokio::test]

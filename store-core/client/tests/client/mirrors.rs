@@ -1,13 +1,19 @@
 //! Mirrors and pages of the library's routes.
 
 use std::assert_matches;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
+use axum::Router;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::IntoResponse as _;
+use axum::routing::get;
 use futures_util::TryStreamExt as _;
 use proposer_testing::{Flow, Proxy};
+use statehouse::inspect::Feed;
 use statehouse::prelude::*;
-use store_client::MirrorChange;
-use store_client::{ClientError, MirrorView};
+use store_client::{ClientError, Mirror, MirrorChange, MirrorView};
 
 use crate::service::*;
 
@@ -117,4 +123,61 @@ async fn a_new_whole_result_gives_only_its_differences() {
     proxy.set(Flow::Open);
     let changes = soon(mirror.next_changes()).await.unwrap();
     std::assert_matches!(&changes[..], [MirrorChange::Removed(old), MirrorChange::Added(new)] if (old.id, new.id) == (1, 3));
+}
+
+/// Lets minutes pass in steps, so that the sockets keep up. Panics if a mirror is not current in between.
+async fn stay_current(mirrors: &[Mirror<Slot>], minutes: u32) {
+    for _ in 0..minutes * 60 * 2 {
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_millis(500)).await;
+        tokio::time::resume();
+        for _ in 0..50 {
+            tokio::task::yield_now().await;
+        }
+        assert!(mirrors.iter().all(Mirror::is_current));
+    }
+}
+
+/// All mirrors stayed with the server that had been restarted first.
+#[tokio::test]
+async fn resumable_mirrors_return_to_a_server_that_can_continue_them() {
+    const DOWN: u64 = 0;
+    let (store, revision) = (store(), Arc::new(AtomicU64::new(DOWN)));
+    let (steady, commands) = serve(&store, keeping(9)).await;
+    commands.send_without_id(&switch(1, 0, 0)).await.unwrap();
+    // Each open stream of the restarted server holds a clone.
+    let streams = Arc::new(());
+    let (shown, of_route, of_stream) = (
+        store.clone(),
+        Arc::clone(&revision),
+        Arc::downgrade(&streams),
+    );
+    let stream = async move |headers: HeaderMap| match of_route.load(SeqCst) {
+        DOWN => StatusCode::BAD_GATEWAY.into_response(),
+        revision => {
+            let held = of_stream.upgrade();
+            let feed = Feed::new(&shown).resumable(revision);
+            let feed = feed.while_valid::<Slot>(&1, move |_| held.is_some());
+            feed.stream(Slot::BY_IS_ON.eq(&true), &headers)
+        }
+    };
+    let restarted = listen(Router::new().route("/resumable", get(stream))).await;
+    let mut mirrors = Vec::new();
+    for _ in 0..30 {
+        let client = client_with(&[steady, restarted], |_| {});
+        mirrors.push(client.mirror::<Slot>("/resumable").await.unwrap());
+    }
+    until(|| mirrors.iter().all(Mirror::is_current)).await;
+    let views = Vec::from_iter(mirrors.iter().map(Mirror::view));
+    let has_own_objects = |(mirror, view): (&Mirror<Slot>, &MirrorView<Slot>)| {
+        std::ptr::eq(mirror.view().get("1").unwrap(), view.get("1").unwrap())
+    };
+    // The server is down, then has another release, and then has the same one.
+    for next in [DOWN, 2, 1] {
+        revision.store(next, SeqCst);
+        stay_current(&mirrors, 5).await;
+        assert!(mirrors.iter().zip(&views).all(has_own_objects));
+    }
+    let moved = Arc::strong_count(&streams) - 1;
+    assert!((1..30).contains(&moved), "{moved}");
 }

@@ -368,6 +368,16 @@ byId("search").onsubmit = (event) => {
   const [table, key] = [address().get("table") ?? "", input("key").value];
   location.hash = `${new URLSearchParams(key ? { table, key } : { table })}`;
 };
+// A new tab has no token of its own, so it asks the other tabs of this page.
+const tabs = new BroadcastChannel(TOKEN);
+tabs.onmessage = ({ data: token }) => {
+  const own = sessionStorage.getItem(TOKEN);
+  if (token === null && own !== null && byId("login").hidden) tabs.postMessage(own);
+  if (token === null || own !== null) return;
+  sessionStorage.setItem(TOKEN, token);
+  navigate();
+};
+tabs.postMessage(null);
 document.onvisibilitychange = showTable;
 window.onhashchange = navigate;
 navigate();

@@ -147,13 +147,17 @@ test("stated: the token, and tasks without their environment", async (context) =
     await stranger.getByText(status, { exact: true }).waitFor();
   }
 
-  const page = await browser.newPage({ colorScheme: "dark" });
+  const window = await browser.newContext({ colorScheme: "dark" });
+  const page = await window.newPage();
   await page.goto(link);
   await page.getByRole("link", { name: "task" }).click();
   await page.getByRole("cell", { name: "PENDING" }).nth(2).waitFor();
   assert(!page.url().includes(token));
   await page.screenshot({ path: `${TARGET}/page/stated.png` });
-  await page.locator("#rows a").first().click();
-  await page.locator("#object").getByText("nginx").waitFor();
-  assert.doesNotMatch(await page.locator("body").innerText(), /hidden/);
+  const opened = window.waitForEvent("page");
+  await page.locator("#rows a").first().click({ modifiers: ["ControlOrMeta"] });
+  const tab = await opened;
+  await tab.bringToFront();
+  await tab.locator("#object").getByText("nginx").waitFor();
+  assert.doesNotMatch(await tab.locator("body").innerText(), /hidden/);
 });

@@ -175,10 +175,13 @@ async fn start(store: &Store<Tables>, address: &str, shutdown: &Shutdown) -> Res
     let reconciler = Reconciler::new(store, waiting.and(Job::BY_WORKER.eq("ant")));
     service.reconcile("jobs", reconciler, run_job);
     let commands = Commands::<Request>::new(store);
-    let token = RequestId::random(); // Any secret text will do.
-    eprintln!("the live page is at http://{address}/inspect#token={token}");
+    let token = std::env::var("PAGE_TOKEN").unwrap_or_else(|_| {
+        let token = RequestId::random().to_string(); // Any secret text will do.
+        eprintln!("the live page is at http://{address}/inspect#token={token}");
+        token
+    });
     let inspector = Inspector::new(store)
-        .token(token.as_str())
+        .token(&token)
         .table::<Worker>()
         .table::<Job>()
         .commands(&commands)

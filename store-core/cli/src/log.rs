@@ -49,6 +49,7 @@ impl Log {
         Self(Queue::to(out))
     }
 
+    #[must_use]
     pub fn writer(&self) -> BoxMakeWriter {
         let queue = self.0.clone();
         BoxMakeWriter::new(move || queue.clone())

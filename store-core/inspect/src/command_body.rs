@@ -10,12 +10,14 @@ use axum::extract::{DefaultBodyLimit, FromRequest as _, Request};
 use axum::http::StatusCode;
 use futures_util::StreamExt as _;
 use serde::Serialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
+use store_core::Kind;
 use store_core::internal::json_fields::{self, Refused, count_values, is_permutation};
 use store_core::internal::offline::excerpt;
 use store_service::internal::http_forms::BAD_REQUEST;
 use store_service::internal::{Flaw, note_turned_down};
-use store_service::{Commands, ContextCommand};
+use store_service::{Commands, ContextCommand, Receipt};
 use tokio::time::timeout;
 
 use crate::error::{COMMAND_TOO_LARGE, HttpError};
@@ -33,7 +35,10 @@ const LINGER_TIME: Duration = Duration::from_secs(30);
 pub(crate) async fn read<C: ContextCommand>(
     commands: &Commands<C>,
     request: Request,
-) -> Result<C, HttpError> {
+) -> Result<C, HttpError>
+where
+    Receipt: Kind<C::Schema>,
+{
     let (head, body) = request.into_parts();
     let max = commands.options().command_bytes_max;
     let noted = |flaw| move |error: &HttpError| note_turned_down(commands, flaw, error.text());
@@ -52,7 +57,7 @@ pub(crate) async fn read<C: ContextCommand>(
             // The decoder's text may quote a secret, so only the client gets it.
             match rejection {
                 JsonRejection::JsonDataError(_) => {
-                    note_turned_down(commands, Flaw::Misfit, &misfit(&json))
+                    note_turned_down(commands, Flaw::Misfit, &misfit(&json));
                 }
                 _ => note_turned_down(
                     commands,
@@ -74,7 +79,7 @@ pub(crate) async fn read<C: ContextCommand>(
 
 /// Describes JSON that is no command, by its outermost names alone.
 fn misfit(json: &[u8]) -> String {
-    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_slice(json).unwrap_or_default();
+    let fields: BTreeMap<String, &RawValue> = serde_json::from_slice(json).unwrap_or_default();
     let names: String = fields
         .keys()
         .take(NAMES_MAX)

@@ -159,6 +159,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "proposer-journal",
             "proposer-raft",
             "store-service",
+            "store-cli",
             "store-inspect",
             "watch-queue",
             "store-core",

@@ -21,7 +21,7 @@ use stated::server::{Limits, Listeners, MonitoringPort, SocketFile, bind, serve}
 use stated_testing::managers::start_steady;
 use stated_testing::{create_config, socket_in, until, until_blocking};
 use store_cli::{AdminCommand, AdminServer, AdminSocket};
-use store_core::{CreateError, Store, StoreOptions, Version};
+use store_core::{CreateError, ProblemKind, ProblemReporter, Store, StoreOptions, Version};
 use store_inspect::{Inspector, probes};
 use store_objects::wire::{Node, RemoveConfigRequest};
 use store_objects::{IdSource, Orchestration};
@@ -42,6 +42,8 @@ enum Cause {
     FailedLog,
     BlockedTransaction,
     SmallQuota,
+    /// A user of the store reports it.
+    Report(ProblemKind),
 }
 
 /// The probes that a problem fails, and their answer.
@@ -183,7 +185,21 @@ const CASES: &[Case] = &[
         line: "member 2 at privé differs from the others in these tables: node",
         metric: Some("raft_member_differs{member=\"2\",table=\"node\"} 1"),
     },
+    reported(ProblemKind::WorkFailing),
+    reported(ProblemKind::UnknownCommands),
+    reported(ProblemKind::TooManyConnections),
+    reported(ProblemKind::Program),
 ];
+
+const fn reported(kind: ProblemKind) -> Case {
+    Case {
+        kind: kind.name(),
+        cause: Cause::Report(kind),
+        fails: Fails::Nothing,
+        line: PRIVATE,
+        metric: None,
+    }
+}
 
 #[test]
 fn each_problem_shows_in_the_probes_the_status_the_metrics_and_the_server() {
@@ -311,6 +327,7 @@ fn kinds(metrics: &str, count: usize) -> BTreeSet<&str> {
 struct Site {
     /// Dropping it ends the blocked transaction, for which the other fields may wait.
     _unblock: mpsc::Sender<()>,
+    _reporter: Option<ProblemReporter>,
     store: Store<Orchestration>,
     monitoring: String,
     runtime: Runtime,
@@ -324,13 +341,15 @@ impl Site {
         match cause {
             Cause::Log(change) => change(&mut symptoms),
             Cause::BlockedTransaction => options.wedge_timeout = Duration::ZERO,
-            Cause::FailedLog | Cause::SmallQuota => {}
+            Cause::FailedLog | Cause::SmallQuota | Cause::Report(_) => {}
         }
         let log = Arc::new(SickLog::new(symptoms));
         let store = Store::<Orchestration>::with_options(Arc::clone(&log), options).unwrap();
         let (unblock, blocked) = mpsc::channel();
+        let mut reporter = None;
         match cause {
             Cause::Log(_) => {}
+            Cause::Report(kind) => reporter.insert(store.reporter_of(*kind)).report(PRIVATE),
             Cause::FailedLog => log.fail(PRIVATE),
             Cause::BlockedTransaction => {
                 let writer = store.clone();
@@ -361,6 +380,7 @@ impl Site {
         ));
         Self {
             _unblock: unblock,
+            _reporter: reporter,
             store,
             monitoring,
             runtime,

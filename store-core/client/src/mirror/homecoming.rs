@@ -62,7 +62,7 @@ impl Homecoming {
                 return;
             }
         }
-        pending().await
+        pending::<()>().await;
     }
 }
 

@@ -232,7 +232,7 @@ const IN_TESTS: &[(&str, &[&str])] = &[
         &["proposer", "proposer-testing", "statehouse"],
     ),
     ("statehouse", &["proposer-testing"]),
-    ("stated", &["stated-testing", "store-cli"]),
+    ("stated", &["stated-testing"]),
 ];
 
 /// The feature that would bring the engine into the client.

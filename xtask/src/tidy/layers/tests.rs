@@ -54,8 +54,8 @@ fn a_member_may_depend_on_itself_in_tests() {
 }
 
 #[test]
-fn the_client_uses_the_server_in_tests_only() {
-    let with = |kind| edges(&tree(&[("stated", &[("store-cli", kind)])])).len();
+fn an_edge_for_tests_is_no_edge_of_the_product() {
+    let with = |kind| edges(&tree(&[("store-client", &[("statehouse", kind)])])).len();
     assert_eq!((with(Kind::Normal), with(Kind::Dev)), (1, 0));
 }
 

@@ -195,7 +195,7 @@ test("a mirror is right, or says that it is stale", async (context) => {
     cut(2);
     await Promise.all([write(1, "2", "during the partition"), notices(2, "a partition")]);
     await forget();
-    await inspector.getByText("cut off from the quorum").waitFor();
+    await inspector.getByText("with a leader; the data may be old").waitFor();
     await shows(expected, [0, 1, 3]);
     cut(0);
     await shows(expected);

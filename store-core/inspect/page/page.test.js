@@ -155,7 +155,10 @@ test("stated: the token, and tasks without their environment", async (context) =
   assert(!page.url().includes(token));
   await page.screenshot({ path: `${TARGET}/page/stated.png` });
   const opened = window.waitForEvent("page");
-  await page.locator("#rows a").first().click({ modifiers: ["ControlOrMeta"] });
+  await page
+    .locator("#rows a")
+    .first()
+    .click({ modifiers: ["ControlOrMeta"] });
   const tab = await opened;
   await tab.bringToFront();
   await tab.locator("#object").getByText("nginx").waitFor();

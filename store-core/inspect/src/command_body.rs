@@ -59,6 +59,8 @@ where
                 JsonRejection::JsonDataError(_) => {
                     note_turned_down(commands, Flaw::Misfit, &misfit(&json));
                 }
+                // This is how a client asks who leads.
+                _ if json.is_empty() => {}
                 _ => note_turned_down(
                     commands,
                     Flaw::Other,

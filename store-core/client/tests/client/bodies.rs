@@ -182,6 +182,7 @@ async fn requests_that_are_turned_down_count_and_steady_misfits_are_a_problem() 
     };
     let later_field = r#"{"Pay":{"amount":1,"dry_run":"secret"}}"#;
     for (body, interval, named) in [
+        ("", 0, None), // A client's search for the leader, which does not count.
         ("no JSON", 0, None),
         (later_field, 10, None),
         (later_field, 1, Some("`Pay.dry_run`")),

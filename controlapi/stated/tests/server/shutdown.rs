@@ -100,53 +100,24 @@ fn idle_connections_do_not_delay_the_exit() {
     assert_eq!(server.ended().code(), Some(0));
 }
 
-/// Sends requests until the server no longer answers, because all its threads are blocked by a full stderr pipe.
-async fn block(server: &Stated) {
-    let mut client = server.control().await;
-    let ask = async {
-        while client
-            .list_services(ListServicesRequest::default())
-            .await
-            .is_ok()
-        {}
-    };
-    let answering = async {
-        let mut other = server.control().await;
-        loop {
-            let request = other.list_services(ListServicesRequest::default());
-            if timeout(Duration::from_secs(2), request).await.is_err() {
-                break;
-            }
-        }
-    };
-    tokio::select! {
-        () = ask => {}
-        () = answering => {}
-    }
-}
-
-/// Regression: the server did not handle signals while all threads were busy.
+/// Regression: a full pipe for its log blocked all threads of the server.
 #[tokio::test]
-#[ignore = "waits for timeouts: cargo xtask ci ignored"]
-async fn the_server_exits_in_time_while_all_its_threads_are_blocked() {
-    for (drain_seconds, signals) in [("0", 1), ("3600", 2)] {
-        let directory = tempfile::tempdir().unwrap();
-        let socket = socket_in(directory.path());
-        let mut command = command(&directory.path().join("state"), &socket);
-        command.args(["--log", "trace", "--drain-seconds", drain_seconds]);
-        let mut server = Stated::start_unread(command, socket);
-        timeout(PATIENCE, block(&server))
-            .await
-            .expect("the server logs a lot");
-        server.ask_to_end();
-        if signals == 2 {
-            // Two pending signals of the same kind would count as one.
-            server.interrupt();
-        }
-        let ended = spawn_blocking(move || server.ended());
-        let ended = timeout(PATIENCE, ended).await.expect("it ends").unwrap();
-        assert_eq!(ended.code(), Some(1), "{signals} signals");
+async fn the_server_answers_and_exits_while_nobody_reads_its_log() {
+    let directory = tempfile::tempdir().unwrap();
+    let socket = socket_in(directory.path());
+    let mut command = command(&directory.path().join("state"), &socket);
+    command.args(["--log", "trace"]);
+    let mut server = Stated::start_unread(command, socket);
+    let mut client = server.control().await;
+    // Their lines fill the pipe many times over.
+    for _ in 0..500 {
+        let request = client.list_services(ListServicesRequest::default());
+        timeout(PATIENCE, request).await.unwrap().unwrap();
     }
+    server.ask_to_end();
+    let ended = spawn_blocking(move || server.ended());
+    let ended = timeout(PATIENCE, ended).await.expect("it ends").unwrap();
+    assert_eq!(ended.code(), Some(0));
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! On a signal, the server finishes running requests, ends watches, removes its socket and exits with 0.
 
 use std::os::unix::net::UnixStream;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use controlapi_rpc::health_client::HealthClient as SwarmkitHealthClient;
 use stated_testing::{PATIENCE, Stated, command, create, socket_in};

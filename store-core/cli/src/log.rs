@@ -1,7 +1,7 @@
 //! The log of a program. A thread of its own writes the lines, so that an output that is full, closed or stalled harms no caller.
 
 use std::io::{self, Write};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -13,6 +13,8 @@ use tracing_subscriber::fmt::writer::BoxMakeWriter;
 const FILTER: &str = "info,openraft=off";
 /// Further lines are dropped while this many wait for the output.
 const WAITING_LINES_MAX: usize = 10_000;
+/// The same limit for their size, because a line may quote a large value.
+const WAITING_BYTES_MAX: usize = 16 << 20;
 /// How long the end of a program waits for its last lines.
 const LAST_LINES_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -75,6 +77,7 @@ enum Message {
 #[derive(Clone, Debug)]
 struct Queue {
     sender: mpsc::SyncSender<Message>,
+    waiting_bytes: Arc<AtomicUsize>,
     dropped: Arc<AtomicU64>,
 }
 
@@ -83,11 +86,16 @@ impl Queue {
         let (sender, messages) = mpsc::sync_channel(WAITING_LINES_MAX);
         let dropped = Arc::<AtomicU64>::default();
         let count = Arc::clone(&dropped);
-        // Nobody could be told of an error here.
+        let waiting_bytes = Arc::<AtomicUsize>::default();
+        let waiting = Arc::clone(&waiting_bytes);
+        // Errors are ignored, because the log is the only place to report them.
         _ = threads::builder("log").spawn(move || {
             for message in messages {
                 match message {
-                    Message::Line(line) => _ = out.write_all(&line),
+                    Message::Line(line) => {
+                        _ = out.write_all(&line);
+                        waiting.fetch_sub(line.len(), Relaxed);
+                    }
                     Message::Tell(written) => _ = written.send(()),
                 }
                 if let lines @ 1.. = count.swap(0, Relaxed) {
@@ -98,13 +106,20 @@ impl Queue {
                 }
             }
         });
-        Self { sender, dropped }
+        Self {
+            sender,
+            waiting_bytes,
+            dropped,
+        }
     }
 }
 
 impl Write for Queue {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if self.sender.try_send(Message::Line(line.to_vec())).is_err() {
+        let has_room = self.waiting_bytes.fetch_add(line.len(), Relaxed) < WAITING_BYTES_MAX;
+        let is_queued = has_room && self.sender.try_send(Message::Line(line.to_vec())).is_ok();
+        if !is_queued {
+            self.waiting_bytes.fetch_sub(line.len(), Relaxed);
             self.dropped.fetch_add(1, Relaxed);
         }
         Ok(line.len())
@@ -142,6 +157,16 @@ mod tests {
         let text = read_to_string(reader).unwrap();
         assert!(text.lines().count() < LINES);
         assert_eq!(text.lines().map(count).sum::<usize>(), LINES);
+    }
+
+    #[test]
+    fn large_lines_wait_only_up_to_a_size() {
+        let (_stalled, writer) = io::pipe().unwrap();
+        let (mut queue, line) = (Queue::to(writer), vec![b'x'; WAITING_BYTES_MAX / 4]);
+        for _ in 0..10 {
+            queue.write_all(&line).unwrap();
+        }
+        assert_eq!(queue.dropped.load(Relaxed), 6);
     }
 
     #[test]

@@ -240,7 +240,7 @@ pub(super) fn runtime(mut builder: Builder) -> Result<Runtime, RunError> {
 /// Returns a receiver that completes on the first signal to stop.
 ///
 /// The process exits at once on a second signal, and at the latest `limit` after the first. This runs on its own thread,
-/// which never logs: all other threads may be blocked, for example by a full stderr pipe.
+/// which never logs: all other threads may be blocked, for example by a disk that hangs.
 fn stop_signal(limit: Duration) -> io::Result<oneshot::Receiver<()>> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let context = runtime.enter();
@@ -265,4 +265,40 @@ fn stop_signal(limit: Duration) -> io::Result<oneshot::Receiver<()>> {
         .spawn(move || runtime.block_on(watch))
         .map_err(proposer::internal::threads::not_started)?;
     Ok(first)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{env, thread};
+
+    use rustix::process::{Signal, getpid, kill_process};
+
+    use super::*;
+
+    /// Tells a child process of the test how many signals it is to get.
+    const SIGNALS: &str = "TESTS_STOP_SIGNALS";
+
+    /// Regression: the server did not handle signals while all threads were busy.
+    #[test]
+    fn the_process_exits_in_time_while_all_other_threads_are_blocked() {
+        if let Ok(signals) = env::var(SIGNALS) {
+            let is_twice = signals == "2";
+            let _ignored = stop_signal(Duration::from_hours(is_twice.into())).unwrap();
+            kill_process(getpid(), Signal::TERM).unwrap();
+            if is_twice {
+                // Two pending signals of the same kind would count as one.
+                kill_process(getpid(), Signal::INT).unwrap();
+            }
+            // If the process outlives this, it ends with status 0.
+            return thread::sleep(Duration::from_mins(1));
+        }
+        for signals in ["1", "2"] {
+            let mut child = process::Command::new(env::current_exe().unwrap());
+            child
+                .arg("the_process_exits_in_time_while")
+                .env(SIGNALS, signals);
+            let ended = child.output().unwrap();
+            assert_eq!(ended.status.code(), Some(1), "{signals} signals: {ended:?}");
+        }
+    }
 }

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use crate::support::*;
 
-/// It calls a function in the task that accepts connections, once it is told to.
+/// A transport whose `accept` calls the function as soon as the channel holds true.
 struct Breaking<T>(T, watch::Receiver<bool>, fn());
 
 impl<T: Transport> Transport for Breaking<T> {

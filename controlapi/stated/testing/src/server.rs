@@ -164,11 +164,6 @@ impl Stated {
         self.signal(Signal::TERM);
     }
 
-    /// Signals the server to shut down, as Ctrl-C does.
-    pub fn interrupt(&self) {
-        self.signal(Signal::INT);
-    }
-
     /// Signals the server to read its configuration file again.
     pub fn reload(&self) {
         self.signal(Signal::HUP);

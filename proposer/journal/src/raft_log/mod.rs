@@ -502,7 +502,7 @@ impl LogCore {
             state.check()?;
             state.take_queue()
         };
-        let written = writer.write(&commands);
+        let written = caught(|| writer.write(&commands));
         let result = match written.map_err(|error| advise_io(None, error)) {
             Ok(written) => {
                 lock(&self.state).written(written);
@@ -521,7 +521,7 @@ impl LogCore {
             }
         }
         result?;
-        let freed = self.free_files(&mut writer, is_purged);
+        let freed = caught(|| self.free_files(&mut writer, is_purged));
         let freed = freed.map_err(|error| advise_io(None, error));
         if let Err(error) = &freed {
             for command in lock(&self.state).fail(error) {
@@ -583,6 +583,11 @@ impl fmt::Debug for RaftLog {
             .field("last", &self.last())
             .finish_non_exhaustive()
     }
+}
+
+/// Turns a panic into an error, which fails the log. If the thread ended instead, its flush would look like a disk that hangs.
+fn caught<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|it| Err(io::Error::other(panicked(&*it))))
 }
 
 /// Calls a callback. A panic there must not stop the log thread.

@@ -38,8 +38,10 @@ pub struct LogStats {
     /// When an epoch has last begun after a restart or a failover of the database that the previous leader has not survived, or after
     /// a halt whose writes an operator has given up. Nobody can tell whether writes were lost then.
     pub last_unwitnessed_epoch: Option<SystemTime>,
-    /// How long the log's thread has stood still, once that is a minute or more. A pause of the whole process does not count.
+    /// How long the log's thread has stood still, once that is a minute or more. A wait for the disk or the database does not count.
     pub standstill: Option<Duration>,
+    /// The directory of the log, while its disk has too little room for the state to grow.
+    pub full_disk: Option<String>,
 }
 
 impl Default for LogStats {
@@ -61,6 +63,7 @@ impl Default for LogStats {
             rescued_versions: Vec::new(),
             last_unwitnessed_epoch: None,
             standstill: None,
+            full_disk: None,
         }
     }
 }

@@ -112,6 +112,7 @@ impl Instance {
         let stats = || lock(&self.shared.log_stats).clone();
         let mut stats = self.process.is_current().then(stats)?;
         stats.is_halted = self.shared.look(State::is_halted);
+        stats.standstill = self.shared.look(|it| it.standstill(Instant::now()));
         Some(stats)
     }
 

@@ -538,6 +538,10 @@ impl State {
         all.into_iter().flatten().collect()
     }
 
+    pub(crate) fn standstill(&self, now: Instant) -> Option<std::time::Duration> {
+        self.health.standstill(now)
+    }
+
     pub(crate) fn other_programs(&self, now: Instant) -> Vec<proposer::MemberProgram> {
         self.roster.programs(now)
     }

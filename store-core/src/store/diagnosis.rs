@@ -69,7 +69,7 @@ impl Findings {
         {
             let seconds = stood.as_secs();
             let details = format!(
-                "the thread of this member's log has stood still for {seconds} s, for example in a write to the program's output"
+                "the thread of this member's log has stood still for {seconds} s, for example in a watch's filter, or in a write to the program's output"
             );
             self.add(ProblemKind::LogFailed, details);
         }
@@ -114,6 +114,10 @@ impl Findings {
                 "the database has lost writes, and keeps a rescued state of version {version}"
             );
             self.add(ProblemKind::StateRescued, details);
+        }
+        if let Some(dir) = &log.full_disk {
+            let details = format!("the disk of {dir} is full, so the state cannot grow there");
+            self.add(ProblemKind::DiskFull, details);
         }
         if let Some(why) = &log.checkpoint_error {
             let details = format!("no checkpoint can be saved, so the log keeps growing: {why}");

@@ -1,5 +1,6 @@
 //! Reports the statistics and the problems of a store. It only gathers the facts; `diagnosis.rs` decides what is a problem.
 
+use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use proposer::{AbortReason, Cluster, Instances, LogStats, Version};
@@ -60,6 +61,13 @@ impl<S: Schema> Store<S> {
     #[doc(hidden)]
     pub fn reporter_of(&self, kind: ProblemKind) -> ProblemReporter {
         self.core.reports.reporter(kind)
+    }
+
+    /// Returns the number of connections that the listeners had no place for. Each may have had a heartbeat or a renewal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn turned_away(&self) -> u64 {
+        self.core.reports.turned_away.load(Ordering::Relaxed)
     }
 
     /// Returns statistics of the store.

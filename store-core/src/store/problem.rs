@@ -162,6 +162,12 @@ problem_kinds! {
         public: "the database has lost writes",
         advice: "the subcommand `resume` shows it",
     }
+    /// The disk of this replica's log is [full](proposer::LogStats::full_disk).
+    DiskFull {
+        "disk_full", Warning,
+        public: "the disk is full",
+        advice: "free some space there, or delete objects",
+    }
     /// The last attempt to save a checkpoint has failed.
     CheckpointFailing {
         "checkpoint_failing", Warning,
@@ -223,11 +229,11 @@ problem_kinds! {
         public: "the states of the members differ",
         advice: "check which members have the right objects before you replace any of them",
     }
-    /// A reconciler, the expiry or another task of a service has failed for two minutes. There is one problem for each of them.
+    /// A reconciler, the expiry or another task of a service has failed for two minutes, or a run hangs. There is one problem for each.
     WorkFailing {
         "work_failing", Warning,
         public: "a reconciler or a task keeps failing",
-        advice: "remove that cause, and the next retry ends this",
+        advice: "remove that cause, and the next run that succeeds ends this",
     }
     /// In the last minute, this member has turned down ten commands or more for an unknown field or variant, or a value of another type.
     UnknownCommands {

@@ -2,17 +2,23 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
+
+use proposer::internal::lock;
 
 use crate::store::problem::{Problem, ProblemKind};
 
 /// The reported problems of one store. Clones are cheap, and do not keep the store open.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reports(Arc<Mutex<BTreeMap<u64, Problem>>>);
+pub(crate) struct Reports {
+    problems: Arc<Mutex<BTreeMap<u64, Problem>>>,
+    /// The number of connections that the listeners had no place for.
+    pub(super) turned_away: Arc<AtomicU64>,
+}
 
 impl Reports {
     pub(crate) fn all(&self) -> Vec<Problem> {
-        self.lock().values().cloned().collect()
+        lock(&self.problems).values().cloned().collect()
     }
 
     pub(crate) fn reporter(&self, kind: ProblemKind) -> ProblemReporter {
@@ -22,10 +28,6 @@ impl Reports {
             id: COUNT.fetch_add(1, Ordering::Relaxed),
             kind,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Problem>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -42,13 +44,18 @@ impl ProblemReporter {
     /// Begins the problem, or replaces its details. Say what is wrong, and what to do. The text may name objects and hosts.
     pub fn report(&self, details: impl Into<String>) {
         let (kind, details) = (self.kind, details.into());
-        let mut reports = self.reports.lock();
-        reports.insert(self.id, Problem { kind, details });
+        lock(&self.reports.problems).insert(self.id, Problem { kind, details });
     }
 
     /// Ends the problem, if there is one.
     pub fn clear(&self) {
-        self.reports.lock().remove(&self.id);
+        lock(&self.reports.problems).remove(&self.id);
+    }
+
+    /// Counts a connection that a listener has no place for.
+    #[doc(hidden)]
+    pub fn count_turned_away(&self) {
+        self.reports.turned_away.fetch_add(1, Ordering::Relaxed);
     }
 }
 

@@ -130,6 +130,13 @@ const CASES: &[Case] = &[
         metric: Some("store_rescued_states 1"),
     },
     Case {
+        kind: "disk_full",
+        cause: Cause::Log(|it| it.log.full_disk = Some(PRIVATE.to_owned())),
+        fails: Fails::Nothing,
+        line: "the disk of privé is full",
+        metric: None,
+    },
+    Case {
         kind: "checkpoint_failing",
         cause: Cause::Log(|it| it.log.checkpoint_error = Some(PRIVATE.repeat(10_000))),
         fails: Fails::Nothing,

@@ -70,8 +70,10 @@ pub(super) fn perform(
         }
         Ok(())
     });
+    *lock(&shared.calling_since) = Some(shared.clock.elapsed());
     // The replica is user code. If it panics, waiters must still get an error.
     *applying = catch_unwind(work).unwrap_or_else(|panic| Err(panicked(&*panic)));
+    *lock(&shared.calling_since) = None;
     if let Err(failure) = applying {
         // The writer checks this before it writes the next group.
         shared.end(AbortReason::Failed(failure.clone()));

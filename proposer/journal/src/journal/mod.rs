@@ -36,6 +36,7 @@ use crate::journal::recover::{Recovered, recover_for_start};
 use crate::journal::writer::{SharedWriter, Writer, caller};
 use crate::running_time::RunningTime;
 use proposer::internal::files::system_error;
+use proposer::internal::limits::STANDSTILL_AFTER;
 use proposer::internal::lock;
 use proposer::internal::threads::{self, Joinable};
 use proposer::kit::{CallingThread, Checkpointer, DiskBudget, WeakReplica};
@@ -129,6 +130,9 @@ struct JournalState {
     clock: Arc<RunningTime>,
     /// Since when, by `clock`, the writing thread has been working on the disk. `None` while it waits for proposals or for the replica.
     writing_since: Mutex<Option<Duration>>,
+    /// Since when, by `clock`, a call of the replica has been running.
+    calling_since: Mutex<Option<Duration>>,
+    is_disk_full: AtomicBool,
     /// Set when the journal closes: the time at which it gives up a save.
     deadline: OnceLock<Instant>,
 }
@@ -169,6 +173,8 @@ impl Journal {
             log_stats: Mutex::default(),
             clock: Arc::new(RunningTime::new(Instant::now)),
             writing_since: Mutex::default(),
+            calling_since: Mutex::default(),
+            is_disk_full: AtomicBool::new(false),
             deadline: OnceLock::new(),
         };
         Ok(Self {
@@ -481,7 +487,7 @@ impl Proposer for Journal {
         }
         LogHealth {
             overdue_flush: self.overdue_flush(),
-            stats: Some(lock(&self.shared.log_stats).clone()),
+            stats: Some(self.shared.log_stats()),
         }
     }
 
@@ -556,6 +562,16 @@ impl JournalState {
             Intake::Open { commands, .. } => Some(commands.clone()),
             Intake::New | Intake::Closed(_) => None,
         }
+    }
+
+    fn log_stats(&self) -> LogStats {
+        let mut stats = lock(&self.log_stats).clone();
+        let called = *lock(&self.calling_since);
+        let lasted = called.map(|since| self.clock.elapsed().saturating_sub(since));
+        stats.standstill = lasted.filter(|it| *it >= STANDSTILL_AFTER);
+        let is_full = self.is_disk_full.load(Ordering::Relaxed);
+        stats.full_disk = is_full.then(|| self.state_dir.path().display().to_string());
+        stats
     }
 
     /// Makes the writing thread take a step. It takes one anyway if its queue is full, or the journal has ended.

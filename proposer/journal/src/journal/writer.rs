@@ -136,7 +136,9 @@ impl Writer {
                 let _ = reply.send(self.log.first_converted(&self.shared.state_dir));
             }
         }
-        self.compact()
+        self.compact()?;
+        self.note_space();
+        Ok(())
     }
 
     /// Ends a save that has a result, and begins the next one if it is due.

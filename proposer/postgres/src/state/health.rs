@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use proposer::AbortReason;
+use proposer::internal::limits::STANDSTILL_AFTER;
 
 use crate::error::Error;
 use crate::options::{PostgresOptions, longer_pause};
@@ -166,6 +167,12 @@ impl Health {
         Some(format!(
             "the leader has not replied to a command within {timeout:?}; see its `status`"
         ))
+    }
+
+    /// Returns how long a call has been blocked, once only a restart is likely to help.
+    pub(super) fn standstill(&self, now: Instant) -> Option<Duration> {
+        let blocked = now.checked_duration_since(self.call_deadline?);
+        blocked.filter(|it| *it >= STANDSTILL_AFTER)
     }
 
     pub(super) fn blockage(&self, now: Instant) -> Option<String> {

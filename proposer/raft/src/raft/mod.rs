@@ -509,6 +509,7 @@ impl Proposer for Raft {
                 .shared
                 .pulse
                 .standstill(&self.shared.peers.flushes.clock);
+            stats.full_disk = lock(&self.shared.intake).full_disk();
         }
         LogHealth {
             overdue_flush,

@@ -145,6 +145,12 @@ impl Intake {
         large.map(|(_, bytes)| bytes).sum()
     }
 
+    /// Returns the directory of the log, if its disk is full.
+    pub(crate) fn full_disk(&self) -> Option<String> {
+        let is_full = self.disk.is_full.load(std::sync::atomic::Ordering::Relaxed);
+        is_full.then(|| self.disk.path.clone())
+    }
+
     /// Returns the reason for rejecting a transaction of this size on a full disk.
     pub(crate) fn no_space(&self, bytes: usize) -> AbortReason {
         let path = self.disk.path.clone();

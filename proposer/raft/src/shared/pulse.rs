@@ -3,14 +3,13 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use proposer::internal::limits::STANDSTILL_AFTER;
 use proposer_journal::internal::RunningTime;
 use tokio::time::sleep;
 
 use crate::base::sync::lock;
 
 const INTERVAL: Duration = Duration::from_secs(5);
-/// The thread leaves long work to others, so even a starved machine gives it a turn within this time.
-const STANDSTILL_AFTER: Duration = Duration::from_mins(1);
 
 /// It has the running time of the last beat.
 #[derive(Default)]

@@ -13,6 +13,7 @@
 
 use std::io;
 use std::mem;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use crate::journal::Intake;
@@ -45,6 +46,12 @@ impl Writer {
             return self.disk_space.has_room(self.compaction.unsaved_bytes());
         }
         !self.disk_space.reserve.is_short()
+    }
+
+    /// Tells the statistics whether the disk is full.
+    pub(super) fn note_space(&self) {
+        let is_full = !self.may_grow() || !self.disk_space.has_room(SAVE_BYTES_MIN);
+        self.shared.is_disk_full.store(is_full, Ordering::Relaxed);
     }
 
     /// Checks how much of the disk is free.

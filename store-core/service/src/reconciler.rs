@@ -165,7 +165,8 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
     }
 
     /// Sets a time limit for each run. A run that exceeds it is cancelled, and counts as a failure. By default there is no limit, so runs
-    /// that hang can use up the [concurrency](Reconciler::concurrency) and stop all keys.
+    /// that hang can use up the [concurrency](Reconciler::concurrency) and stop all keys. Without a limit, a run that takes ten minutes is
+    /// the [problem](Store::health) `work_failing`.
     ///
     /// Cancelling drops the run's future. A request or a write that it has already sent may still take effect. The rest of the function
     /// does not run, so a stored status keeps its old value. To store the failure, put `tokio::time::timeout` around the request itself.
@@ -355,9 +356,13 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
         let mut observer = Observer::new(&self.store, &self.interest);
         let (mut running, slots) = (FuturesUnordered::new(), self.concurrency);
         let (reporter, mut has_problem) = (self.store.reporter_of(ProblemKind::WorkFailing), false);
+        let mut hangs = false;
         loop {
             let due = schedule.next_due().filter(|_| running.len() < slots);
             let (alarm, mut ended, mut received) = (schedule.next_alarm(), Vec::new(), None);
+            let hangs_at = schedule
+                .hangs_at()
+                .filter(|_| self.timeout.is_none() && !hangs);
             tokio::select! {
                 biased;
                 Some(run) = running.next() => ended.push(run),
@@ -365,6 +370,7 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 () = self.stop.clone(), if !schedule.is_stopping() => {}
                 () = self.inbox.posted.notified() => {}
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+                () = sleep_until(hangs_at.unwrap_or_else(Instant::now)), if hangs_at.is_some() => {}
                 () = clock::reaches(&self.store, alarm.unwrap_or(SystemTime::UNIX_EPOCH)), if alarm.is_some() => {}
             }
             // Under many writes a step is long, so it ends all runs that have finished.
@@ -380,7 +386,11 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
             for (key, outcome, _) in &ended {
                 schedule.end(key, outcome, clock, now);
             }
-            let problem = schedule.problem(self.name(), now);
+            let hang = schedule
+                .hang(self.name(), now)
+                .filter(|_| self.timeout.is_none());
+            hangs = hang.is_some();
+            let problem = hang.or_else(|| schedule.problem(self.name(), now));
             match (
                 std::mem::replace(&mut has_problem, problem.is_some()),
                 problem,

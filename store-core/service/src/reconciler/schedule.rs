@@ -23,6 +23,11 @@ use super::trigger::Requests;
 use super::warning::{ABANDONED, LINGERING, RESTLESS, TOUCHED, Warnings};
 use crate::streak::PROBLEM_AFTER;
 
+/// Each failing key keeps this much of its last error, which may quote a whole answer.
+const ERROR_BYTES_MAX: usize = 1_000;
+/// A run without a time limit is a problem after this time.
+const HANGS_AFTER: Duration = Duration::from_mins(10);
+
 /// How long a real change waits after a failure. Without it, a function that stores a new error in each run would spin.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
 
@@ -320,6 +325,21 @@ impl<O: Object> Schedule<O> {
         Some(key)
     }
 
+    /// Returns when the oldest run in progress counts as hanging.
+    pub(super) fn hangs_at(&self) -> Option<Instant> {
+        self.running.first().map(|(began, _)| *began + HANGS_AFTER)
+    }
+
+    /// Describes the oldest run in progress, if it hangs.
+    pub(super) fn hang(&self, name: &str, now: Instant) -> Option<String> {
+        self.hangs_at().filter(|at| *at <= now)?;
+        let key = self.entries.get(&self.running.first()?.1)?.objects.key();
+        let minutes = HANGS_AFTER.as_secs() / 60;
+        Some(format!(
+            "a run of the reconciler `{name}` on the key {key:?} has not ended within {minutes} min, and it has no `Reconciler::timeout`"
+        ))
+    }
+
     /// Describes the key that has failed for the longest time, if that is a problem.
     pub(super) fn problem(&self, name: &str, now: Instant) -> Option<String> {
         let ((since, _), KeyFailure { key, error }) = self.failing.first_key_value()?;
@@ -407,7 +427,7 @@ impl<O: Object> Schedule<O> {
         }
         let failure = KeyFailure {
             key: format!("{shown:?}"),
-            error: error.to_owned(),
+            error: error[..error.floor_char_boundary(ERROR_BYTES_MAX)].to_owned(),
         };
         let since = *entry.failing_since.get_or_insert(now);
         self.failing.insert((since, Arc::clone(key)), failure);

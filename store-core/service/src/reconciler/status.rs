@@ -56,7 +56,7 @@ pub struct ReconcilerStats {
 pub struct KeyFailure {
     /// The key, as `Debug` shows it.
     pub key: String,
-    /// The error of that run.
+    /// The error of that run, up to 1 000 bytes.
     pub error: String,
 }
 

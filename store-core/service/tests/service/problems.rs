@@ -103,3 +103,38 @@ async fn the_statistics_show_how_long_a_due_run_has_waited() {
     sleep(MINUTE).await;
     assert_eq!(status.stats().overdue, Some(MINUTE));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_long_run_is_a_problem_unless_its_time_limit_allows_it() {
+    let store = store();
+    set(&store, 7, 0);
+    let mut service = Service::new(&store, &Shutdown::default());
+    let counters = || Reconciler::new(&store, Query::<Counter>::all());
+    let slow = async |_, _| {
+        sleep(15 * MINUTE).await;
+        Ok(Next::Done)
+    };
+    service.reconcile("hanging", counters(), slow);
+    service.reconcile("patient", counters().timeout(20 * MINUTE), slow);
+    sleep(9 * MINUTE).await;
+    assert_eq!(details(&store), [""; 0]);
+    sleep(2 * MINUTE).await;
+    let [problem] = details(&store).try_into().unwrap();
+    assert!(
+        problem.contains("`hanging` on the key 7 has not ended"),
+        "{problem}"
+    );
+    sleep(5 * MINUTE).await;
+    assert_eq!(details(&store), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failing_key_keeps_only_the_beginning_of_a_long_error() {
+    let store = store();
+    set(&store, 7, 0);
+    let reconciler = Reconciler::new(&store, Query::<Counter>::all());
+    let status = reconciler.status();
+    tokio::spawn(reconciler.run(async |_| Err("€".repeat(100_000).into())));
+    sleep(MINUTE).await;
+    assert_eq!(status.stats().oldest_failures[0].error, "€".repeat(333));
+}

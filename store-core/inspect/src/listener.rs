@@ -97,6 +97,7 @@ pub(crate) async fn listen(
             });
             continue;
         }
+        reporter.count_turned_away();
         if calm_at.replace(Instant::now() + CALM_AFTER).is_none() {
             let details = format!(
                 "this member turns requests down, because its clients have all of their {} connections",
@@ -262,6 +263,7 @@ mod tests {
         }
         assert_eq!(status(&mut send(address, PROBE).await).await, "200");
         assert_eq!(store.health()[0].kind, ProblemKind::TooManyConnections);
+        assert_eq!(store.turned_away(), 22);
 
         drop(clients);
         while status(&mut send(address, STREAM).await).await != "200" {}

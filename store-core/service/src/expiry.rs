@@ -101,6 +101,7 @@ where
 /// | a [restore](Store::restore), which brings back old times | `grace` |
 /// | the clock jumps forward by more than a second | `grace` |
 /// | the log refuses a write because its disk is full | `grace`, so expiry does not free a full disk while clients try to write |
+/// | the leader's listener has no place for a connection | `grace` |
 /// | the process stands still, or writes hang, for more than two seconds | as long as that, but at most `grace` |
 ///
 /// The times in the objects do not change, so let your command renew an object as long as it exists, even if its time has passed. While one
@@ -191,7 +192,8 @@ async fn until_due<O: Expires + Kind<S>, S: Schema>(store: &Store<S>, grace: &mu
             (view.position(), O::next_expiry(&view))
         };
         let (epoch, time) = (state.epoch, store.now());
-        let owed = grace.owed(state, store.stats().refused_for_space, time);
+        let refusals = store.stats().refused_for_space + store.turned_away();
+        let owed = grace.owed(state, refusals, time);
         let may_delete = std::mem::take(&mut has_got_through) || grace.is_off();
         match next {
             _ if !owed.is_zero() => sleep(owed).await,

@@ -2,7 +2,8 @@
 //!
 //! The loop of expiry reads the clock at least once a second while an object has a time. If the clock has then advanced more than the
 //! monotonic clock, it has jumped. If both have advanced much more than planned, the process stood still. If the state has another epoch, a
-//! restore has brought back old times. If the log has refused a write for lack of space, that may have been a renewal.
+//! restore has brought back old times. If the log has refused a write for lack of space, or a listener a connection, that may have
+//! been a renewal.
 
 use std::time::{Duration, SystemTime};
 
@@ -24,7 +25,7 @@ pub(crate) struct Grace {
 #[derive(Clone, Copy)]
 struct Reading {
     epoch: Epoch,
-    refused_for_space: u64,
+    refusals: u64,
     shown: SystemTime,
     measured: Instant,
 }
@@ -44,23 +45,15 @@ impl Grace {
     }
 
     /// Takes a reading. Returns how long the caller must sleep before it reads again; zero if it may delete what has expired by `now`.
-    pub(crate) fn owed(
-        &mut self,
-        state: Position,
-        refused_for_space: u64,
-        now: SystemTime,
-    ) -> Duration {
+    pub(crate) fn owed(&mut self, state: Position, refusals: u64, now: SystemTime) -> Duration {
         let reading = Reading {
             epoch: state.epoch,
-            refused_for_space,
+            refusals,
             shown: now,
             measured: Instant::now(),
         };
         let owed = match self.last.replace(reading) {
-            Some(last)
-                if !is_restored(last.epoch, state)
-                    && last.refused_for_space == refused_for_space =>
-            {
+            Some(last) if !is_restored(last.epoch, state) && last.refusals == refusals => {
                 self.owed_between(last, reading)
             }
             _ => self.period,

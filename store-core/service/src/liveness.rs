@@ -26,7 +26,7 @@ type Key = Box<[u8]>;
 ///   brings it back.
 /// - **A healthy agent stays present through an election, and through an outage of the log.** A new leader counts from zero. A round counts
 ///   only once an empty transaction and a linearizable read have got through. All counts begin again if these fail, or take half the
-///   timeout. They stand still while the leader is frozen.
+///   timeout, or if the leader has no place for a connection. They stand still while the leader is frozen.
 /// - **A heartbeat writes nothing** unless the agent was gone, so an idle fleet adds nothing to the log.
 ///
 /// Nobody can tell a dead agent from one that is cut off. If you give its work to others, the first agent may still be doing it.
@@ -76,14 +76,16 @@ impl<O: Object + Clone + PartialEq> Liveness<O> {
     where
         O: Kind<S>,
     {
-        let mut silence = HashMap::new();
+        let (mut silence, mut turned_away) = (HashMap::new(), store.turned_away());
         loop {
             sleep(ROUND).await;
             let began = Instant::now();
             // A heartbeat is a transaction, and may wait behind other writes while reads go on.
             store.update_async(|_| Ok::<_, !>(())).await?;
             let view = store.view_latest().await?;
-            if 2 * began.elapsed().as_nanos() >= self.0.rounds_max * ROUND.as_nanos() {
+            let is_slow = 2 * began.elapsed().as_nanos() >= self.0.rounds_max * ROUND.as_nanos();
+            let is_crowded = mem::replace(&mut turned_away, store.turned_away()) != turned_away;
+            if is_slow || is_crowded {
                 silence.clear();
             }
             let (heard, before) = (mem::take(&mut *self.heard()), mem::take(&mut silence));

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::fmt;
+use std::sync::{LazyLock, Mutex};
 
 use axum::extract::Request;
 use axum::http::header::{
@@ -10,12 +11,15 @@ use axum::http::header::{
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use proposer::internal::lock;
 use serde_json::value::RawValue;
 use store_core::{NoState, PageError, Version, ViewError};
+use store_service::internal::LogLimit;
 use store_service::internal::http_forms::{
     BAD_REQUEST, CODE, Outcome, PROBLEM, Problem, REFUSED, SINCE, UNREADABLE_REFUSAL,
 };
 use store_service::{CommandError, InvalidRequestId, Refusal};
+use tokio::time::Instant;
 
 use crate::json;
 
@@ -176,6 +180,14 @@ pub(crate) fn negotiate(mut response: Response, wants_json: bool) -> Response {
     response
 }
 
+/// Logs a cause that the client does not get to see. In an outage, each request has one, so the rate is bounded.
+fn log_cause(error: &dyn fmt::Display) {
+    static LINES: LazyLock<Mutex<LogLimit>> = LazyLock::new(Mutex::default);
+    if lock(&LINES).admits(Instant::now()) {
+        tracing::warn!("{error}");
+    }
+}
+
 /// A refusal whose number is no HTTP status gets status 500.
 impl<E: Refusal> From<CommandError<E>> for HttpError {
     fn from(error: CommandError<E>) -> Self {
@@ -186,7 +198,7 @@ impl<E: Refusal> From<CommandError<E>> for HttpError {
         let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let shown = |code, outcome| Self::coded(status, code, &error).with_outcome(outcome);
         let logged = |code, outcome, text: &str| {
-            tracing::warn!("{error}");
+            log_cause(&error);
             Self::coded(status, code, text).with_outcome(outcome)
         };
         let excess = |code, size, max| {
@@ -269,7 +281,7 @@ impl From<ViewError> for HttpError {
             let text = "a read replica serves no streams or pages, because it cannot confirm that it is current; ask the original store";
             return Self::coded(StatusCode::NOT_IMPLEMENTED, "read-replica", text);
         }
-        tracing::warn!("{error}");
+        log_cause(&error);
         Self::unavailable()
     }
 }

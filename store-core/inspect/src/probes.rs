@@ -8,10 +8,12 @@ use axum::http::StatusCode;
 use axum::routing::get;
 use proposer::Cluster;
 use store_core::{Problem, ProblemKind, Schema, Severity, Store};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// Less than the second for which Kubernetes waits by default.
 const READ_TIMEOUT: Duration = Duration::from_millis(800);
+/// Like [`READ_TIMEOUT`], it is less than the second for which Kubernetes waits.
+const SECOND_LOOK: Duration = Duration::from_millis(500);
 
 const OK: &str = "ok\n";
 
@@ -36,6 +38,11 @@ pub fn probes<S: Schema>(store: &Store<S>) -> Router {
 }
 
 async fn liveness<S: Schema>(State(store): State<Store<S>>) -> Answer {
+    if answer(&store.health(), Severity::Restart).is_ok() {
+        return Ok(OK);
+    }
+    // After a freeze of the process, this request may get its turn before the thread that seems to stand still.
+    sleep(SECOND_LOOK).await;
     answer(&store.health(), Severity::Restart)
 }
 
@@ -73,4 +80,37 @@ fn answer(problems: &[Problem], fails_from: Severity) -> Answer {
 /// Takes only a constant, so that no answer can show data.
 fn failed(why: &'static str) -> Answer {
     Err((StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")))
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+    use proposer::Loopback;
+    use store_core::{Meta, Object, StoreOptions, schema};
+
+    use super::*;
+
+    #[derive(Debug, serde::Serialize, serde::Deserialize, Object)]
+    struct Job {
+        #[key]
+        id: u64,
+        meta: Meta,
+    }
+    schema! { struct Tables { Job } }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_transaction_that_goes_on_after_a_freeze_fails_no_probe() {
+        let options = StoreOptions {
+            wedge_timeout: Duration::ZERO,
+            ..StoreOptions::default()
+        };
+        let store = Store::<Tables>::with_options(Loopback::new(), options).unwrap();
+        let probe = liveness(State(store.clone())).shared();
+        let first_look = store.update(|_| {
+            while !store.is_wedged() {}
+            Ok::<_, !>(probe.clone().now_or_never())
+        });
+        assert_eq!(first_look.unwrap().value, None);
+        assert_eq!(probe.await, Ok(OK));
+    }
 }

@@ -7,12 +7,12 @@ use tokio::time::Instant;
 const LINES_PER_MINUTE: u32 = 10;
 
 /// It has the time at which the current minute began, and the number of lines since.
-#[derive(Default)]
-pub(crate) struct LogLimit(Option<(Instant, u32)>);
+#[derive(Debug, Default)]
+pub struct LogLimit(Option<(Instant, u32)>);
 
 impl LogLimit {
     /// Whether to log a line now.
-    pub(crate) fn admits(&mut self, now: Instant) -> bool {
+    pub fn admits(&mut self, now: Instant) -> bool {
         self.0
             .take_if(|(began, _)| now - *began >= Duration::from_mins(1));
         let (_, count) = self.0.get_or_insert((now, 0));

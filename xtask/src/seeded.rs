@@ -17,13 +17,13 @@ pub(crate) const PROGRAMS: [&str; 11] = [
 
 /// Modules of the programs whose other tests mostly wait for timeouts.
 pub(crate) const MODULES: [(&str, &str); 8] = [
-    ("client", "faults"),
-    ("postgres", "faults"),
+    ("client", "recovery"),
     ("postgres", "stops"),
     ("raft", "damage"),
     ("raft", "disk_use"),
     ("raft", "power_loss"),
     ("raft", "schema_histories"),
+    ("rig", "main"),
     ("server", "kill"),
 ];
 

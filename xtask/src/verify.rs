@@ -5,8 +5,8 @@
 //! fail and say what to install.
 //!
 //! `verify mutations [PART]...` inserts known bugs into a copy of the workspace, and checks that the simulations of `stores`, `cluster` and
-//! `updates`, or single `tests`, detect each. The part `postgres` weakens the fence of that log, and `flushes` skips one `fsync` at a time.
-//! `--resume` continues an interrupted run.
+//! `updates`, or single `tests`, detect each. The part `postgres` weakens the fence of that log, `rig` breaks each rule of a whole
+//! service, and `flushes` skips one `fsync` at a time. `--resume` continues an interrupted run.
 //!
 //! | command | needs | detects | does not detect |
 //! |---|---|---|---|
@@ -123,16 +123,19 @@ pub(crate) enum What {
     },
     /// Take three managers from the last release to this build and back, while clients write and watch. Builds that release once.
     Upgrade,
-    /// Kill and cut off three processes while clients send commands. Then stop the leader of an operator with 10 000 machines.
-    Commands {
-        /// Number of faults. One takes about two seconds.
-        #[arg(long, value_name = "N", default_value_t = 50)]
-        rounds: u32,
+    /// Run a whole service on each log, under all faults of its processes, disks, networks, clients and database.
+    Rig {
+        /// The time for all seeds, after their build. One takes about six minutes.
+        #[arg(long, value_name = "N", default_value_t = 80)]
+        minutes: u32,
+        /// The first seed. Default: a random number.
+        #[arg(long, value_name = "S")]
+        seed: Option<u64>,
     },
-    /// Kill, freeze and cut off three instances of the log in `PostgreSQL`, and crash, stall and replace their server, while clients send
-    /// commands and read. Half of the time goes to rolling upgrades from the last release, which it builds once. Needs the programs of `PostgreSQL`, and takes those on the `PATH` first.
+    /// Crash, stall and replace the server of three instances of the log in `PostgreSQL`, while clients send commands and
+    /// read. Half of the time goes to rolling upgrades from the last release, which it builds once. Needs the programs of `PostgreSQL`, and takes those on the `PATH` first.
     Postgres {
-        /// The time for all seeds, after their build. One takes about two minutes.
+        /// The time for all seeds, after their build. One takes about five minutes.
         #[arg(long, value_name = "N", default_value_t = 20)]
         minutes: u32,
         /// The first seed. Default: a random number.
@@ -201,15 +204,16 @@ pub(crate) fn run(what: Option<&What>, options: &Options) -> Result<()> {
                 .env("STREAMS", "10000")
                 .run(0..1)
         }
-        What::Commands { rounds } => {
-            checks::commands()?.run(0..u64::from(*rounds))?;
-            checks::operator()?.run(0..1)
-        }
+        What::Rig { minutes, seed } => gate(
+            checks::rig_on_each_log()?,
+            *minutes,
+            seed.unwrap_or_else(random_seed),
+        ),
         What::Postgres { minutes, seed } => {
             let checks = vec![
                 checks::postgres_cases()?,
                 checks::postgres_limits()?,
-                checks::postgres()?,
+                checks::failovers()?,
                 checks::postgres_upgrade()?,
             ];
             gate(checks, *minutes, seed.unwrap_or_else(random_seed))

@@ -19,6 +19,8 @@ pub enum Flow {
     Clipping(&'static str, usize),
     /// It closes each new connection at once.
     Refused,
+    /// It forwards those for the server, and replaces each answer of HTTP by an empty page with this status.
+    ErrorPage(u16),
 }
 
 #[derive(Debug)]
@@ -198,6 +200,13 @@ impl Pipe {
         {
             bytes.truncate(bytes.len() - len);
             state.flow = Flow::Silent;
+        }
+        if let Flow::ErrorPage(status) = state.flow
+            && self.is_answer
+            && bytes.starts_with(b"HTTP/1.1")
+        {
+            let head = "content-length: 0\r\nconnection: close\r\n\r\n";
+            *bytes = format!("HTTP/1.1 {status} Error\r\n{head}").into();
         }
         state.cuts == self.cuts
     }

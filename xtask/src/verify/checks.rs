@@ -3,7 +3,7 @@
 //! They select their tests with `--workspace`. With `--package`, cargo would choose other features and build the dependencies again.
 //!
 //! `cargo xtask verify` builds these checks, and then runs them for 15 minutes, or for `--minutes N`. Each check first runs once, even if
-//! that exceeds the budget. The first nine then divide the rest of the time. The first seed is random, unless `--seed` sets it.
+//! that exceeds the budget. Those with a share then divide the rest of the time. The first seed is random, unless `--seed` sets it.
 //!
 //! | check | what it runs | share |
 //! |---|---|---|
@@ -12,9 +12,7 @@
 //! | power losses | journals, members and managers on a disk that loses power | 4 |
 //! | cluster | the simulations of Raft members whose machines, disks and networks fail | 6 |
 //! | schema histories | members that upgrade and go back | 1 |
-//! | commands | three processes that are killed and partitioned while clients send commands | 1 |
-//! | postgres | three instances that are killed, frozen and cut off, while their server crashes, stalls and fails over. After each fault, each instance must take commands and show no problem. Each acknowledged write that a survivor holds must stay in the log or in a rescued state, unless an operator who follows each message gives it up. Only a recovery or a copy may halt the log. Half of the seeds use pgbouncer. `verify postgres` runs it alone, with a rolling upgrade from the last release, the tests of single faults and a restore of 1 GB | 2 |
-//! | clients | commands and mirrors behind proxies that cut, delay and swallow bytes, on three members and on two instances | 1 |
+//! | rig | a whole service as processes on each log, with the faults and the rules of `store-core/system-tests/tests/rig`. `verify rig` adds the faults that take minutes. `verify postgres` runs the faults of the database, with a rolling upgrade from the last release, the tests of single faults and a restore of 1 GB | 4 |
 //! | managers | three real managers that are killed and paused; with root and `ip`, they are also partitioned | 3 |
 //! | control loops | more seeds of the simulations that `cargo test` runs only briefly | |
 //! | cluster events | fixed seeds of the cluster's simulation, in which each kind of event must occur, such as a skipped proposal; and eight seeds of forcing by mistake | |
@@ -128,9 +126,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         cluster()?,
         schema_histories()?,
         evolution("")?,
-        commands()?,
-        postgres()?,
-        clients()?,
+        rig("rig", "--test-threads=4")?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
         generated_types()?,
         control_loops()?,
@@ -153,8 +149,10 @@ pub(super) const RELEASE: &str = "--release --package stated";
 const SIMULATION: &str = "simulation::";
 /// Part of the name of each test that simulates a power loss.
 const POWER_LOSS: &str = "power_loss";
-/// The modules that give the log in `PostgreSQL` and the client seeded faults.
-const FAULTS: &str = "faults";
+/// The test program of a whole service under faults.
+const RIG: &str = "rig";
+/// Its test with the faults of the database.
+const FAILOVERS: &str = "across_failovers";
 
 /// Without `--nocapture`, a simulation that ends its stuck process would lose the line with its seed.
 fn tests(build: &str, target: &str, filter: &str) -> Result<CommandLine> {
@@ -258,31 +256,34 @@ fn generated_types() -> Result<Check> {
     Ok(Check::new("generated types", Unit::Once, 0, [command]))
 }
 
-pub(super) fn commands() -> Result<Check> {
-    let command = tests(DEBUG, "--test raft", "processes::")?;
-    Ok(Check::new("commands", Unit::Round, 1, [command]))
+/// Returns the tests of the rig that these arguments select.
+pub(super) fn rig(name: &'static str, arguments: &str) -> Result<Check> {
+    let command = tests(
+        DEBUG,
+        &format!("--test {RIG}"),
+        &format!("{arguments} --ignored"),
+    )?;
+    Ok(Check::new(name, Unit::Seed, 4, [command]))
 }
 
-pub(super) fn postgres() -> Result<Check> {
-    let command = tests(DEBUG, "--test postgres", &format!("{FAULTS}::"))?;
-    Ok(Check::new("postgres", Unit::Seed, 2, [command]))
+/// Returns a row for each log, with the faults that take minutes.
+pub(super) fn rig_on_each_log() -> Result<Vec<Check>> {
+    let rows = [
+        ("journal", "on_a_journal"),
+        ("raft", "on_three_members"),
+        ("postgres", "on_three_instances"),
+    ];
+    let row = |(name, test)| Ok(rig(name, test)?.env("RIG_FAULTS", "all"));
+    rows.into_iter().map(row).chain([failovers()]).collect()
+}
+
+pub(super) fn failovers() -> Result<Check> {
+    rig("failovers", FAILOVERS)
 }
 
 pub(super) fn postgres_upgrade() -> Result<Check> {
     let program = released::postgres_tests()?.display().to_string();
-    Ok(Check {
-        name: "postgres upgrade",
-        ..postgres()?.env("PREVIOUS_INSTANCE", &program)
-    })
-}
-
-fn clients() -> Result<Check> {
-    let command = tests(
-        DEBUG,
-        "--test client",
-        &format!("{FAULTS}:: --include-ignored"),
-    )?;
-    Ok(Check::new("clients", Unit::Seed, 1, [command]))
+    Ok(rig("postgres upgrade", FAILOVERS)?.env("PREVIOUS_INSTANCE", &program))
 }
 
 /// Returns the tests that provoke one fault each, such as those of the fence.
@@ -307,7 +308,7 @@ pub(super) fn postgres_limits() -> Result<Check> {
     Ok(Check::new("postgres limits", Unit::Once, 0, [command]))
 }
 
-pub(super) fn operator() -> Result<Check> {
+fn operator() -> Result<Check> {
     let command = tests(DEBUG, "--test raft", "operator_example:: --include-ignored")?;
     Ok(Check::new("operator", Unit::Once, 0, [command]))
 }
@@ -346,7 +347,7 @@ fn other_seeded_tests() -> Result<Check> {
         "cargo test {DEBUG} {programs} -- --skip {SIMULATION} --skip {POWER_LOSS}"
     ))?];
     for (program, module) in seeded::MODULES {
-        if ![POWER_LOSS, FAULTS].contains(&module) {
+        if module != POWER_LOSS && program != RIG {
             let filter = format!("{module}:: --include-ignored");
             commands.push(tests(DEBUG, &format!("--test {program}"), &filter)?);
         }

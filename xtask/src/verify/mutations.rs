@@ -7,6 +7,7 @@ mod bugs;
 mod evolution;
 mod fence;
 mod flushes;
+mod rig;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -30,7 +31,7 @@ const SEEDS: [Range<u64>; 8] = [0..1, 1..2, 2..4, 4..8, 8..16, 16..32, 32..64, 6
 const SWITCH: &str = "MUTATION";
 
 /// The bugs to insert, and the simulations that must detect them.
-const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 8] = [
+const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 9] = [
     (Simulation::Stores, STORE_BUGS, checks::stores),
     (Simulation::Cluster, CLUSTER_BUGS, checks::cluster),
     (Simulation::Updates, UPDATE_BUGS, || {
@@ -52,6 +53,9 @@ const MUTATIONS: [(Simulation, &[Edit], MakeCheck); 8] = [
     ),
     (Simulation::Tests, TEST_BUGS, checks::single_tests),
     (Simulation::Postgres, fence::BUGS, checks::postgres_cases),
+    (Simulation::Rig, rig::BUGS, || {
+        Ok(checks::rig("rig", "on_a_journal")?.env("RIG_FAULTS", rig::FAULTS))
+    }),
 ];
 
 type MakeCheck = fn() -> Result<Check>;
@@ -75,6 +79,8 @@ enum Simulation {
     Tests,
     /// The fence of the log in `PostgreSQL`, and its rules for servers, progress, health, the repair and halts.
     Postgres,
+    /// A whole service under faults.
+    Rig,
     /// Power losses, without one flush at a time.
     Flushes,
 }

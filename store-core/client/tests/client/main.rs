@@ -3,8 +3,8 @@
 mod answers;
 mod bodies;
 mod commands;
-mod faults;
 mod leader;
 mod mirrors;
+mod recovery;
 mod service;
 mod values;

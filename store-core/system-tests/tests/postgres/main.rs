@@ -6,7 +6,6 @@ mod archive;
 mod callers;
 mod checkpoints;
 mod copies;
-mod faults;
 mod fence;
 mod going_back;
 mod halts;

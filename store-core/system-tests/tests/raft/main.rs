@@ -29,7 +29,6 @@ mod operator_example;
 mod panics;
 mod past_duplicates;
 mod power_loss;
-mod processes;
 mod received_states;
 mod recovery;
 mod refused_forces;

@@ -260,7 +260,7 @@ mod full_size {
     use super::Rig;
 
     #[tokio::test(flavor = "multi_thread")]
-    #[ignore = "takes more than three seconds: cargo xtask verify commands"]
+    #[ignore = "takes more than three seconds: cargo xtask verify"]
     async fn an_election_causes_no_write_with_10_000_machines() {
         let rig = Rig::start(10_000).await;
         rig.assert_no_write_after(|rig| rig.cluster.stop(rig.cluster.leader().id))

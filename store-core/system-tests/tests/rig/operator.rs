@@ -7,9 +7,9 @@ use clap::Parser;
 use proposer_postgres::Resume;
 use statehouse::cli::{AdminCommand, RestoreCommand, ResumeCommand, StoreSettings};
 
-use super::history::History;
-use super::instance::Setup;
-use super::machine::Machine;
+use crate::history::History;
+use crate::machine::Machine;
+use crate::process::Setup;
 use crate::support::{PASSWORD, until};
 
 #[derive(Clone, Copy, Debug)]
@@ -47,23 +47,23 @@ struct Program {
     settings: StoreSettings,
 }
 
-pub(super) struct Operator<'a> {
-    pub(super) setup: &'a Setup,
+pub(crate) struct Operator<'a> {
+    pub(crate) setup: &'a Setup,
     /// That of the halted log.
-    pub(super) url: String,
+    pub(crate) url: String,
     /// The last version in that log.
-    pub(super) kept: u64,
+    pub(crate) kept: u64,
     /// Whether the operator wants the writes that the database lacks, or its own state.
-    pub(super) wish: Resume,
-    pub(super) machines: &'a [Machine],
+    pub(crate) wish: Resume,
+    pub(crate) machines: &'a [Machine],
     /// The instances that still use another server.
-    pub(super) old: &'a [&'a Machine],
-    pub(super) history: &'a History,
+    pub(crate) old: &'a [&'a Machine],
+    pub(crate) history: &'a History,
 }
 
 impl Operator<'_> {
     /// Returns once the log is resumed. Tells the history if the flag has given up writes.
-    pub(super) fn end_halt(&self) {
+    pub(crate) fn end_halt(&self) {
         let dir = tempfile::tempdir().unwrap();
         let settings = self.settings(dir.path());
         until("the end of the halt", || {

@@ -1,4 +1,4 @@
-//! The clients, and the rules for what they see.
+//! The clients that append lines and read, and the rules for what they see.
 //!
 //! Versions order all operations. So the history is linearizable if no operation has a version below one that had ended before it began,
 //! and the last state has each command at the place of its reply.
@@ -10,12 +10,14 @@ use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 use std::thread;
 use std::time::Duration;
 
-use super::instance::{LARGE, Reply, Request};
-use super::machine::Machine;
+use crate::ledger::LARGE;
+use crate::machine::Machine;
+use crate::process::{Reply, Request};
 use crate::support::until;
 
-#[derive(Default)]
-pub(super) struct History {
+pub(crate) struct History {
+    /// Whether some commands take several rows of a database.
+    has_large_lines: bool,
     seen: Mutex<Seen>,
     /// A client shares it during each request.
     gate: RwLock<()>,
@@ -48,40 +50,48 @@ struct Floor {
 }
 
 impl History {
+    pub(crate) fn new(has_large_lines: bool) -> Self {
+        Self {
+            has_large_lines,
+            seen: Mutex::default(),
+            gate: RwLock::default(),
+        }
+    }
+
     fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap()
     }
 
     /// Waits for the requests that are under way. No client sends another one until the result is dropped.
-    pub(super) fn pause_clients(&self) -> impl Sized {
+    pub(crate) fn pause_clients(&self) -> impl Sized {
         self.gate.write().unwrap()
     }
 
-    fn unless_paused<T>(&self, request: impl FnOnce() -> T) -> T {
+    pub(crate) fn unless_paused<T>(&self, request: impl FnOnce() -> T) -> T {
         let _open = self.gate.read().unwrap_or_else(PoisonError::into_inner);
         request()
     }
 
-    pub(super) fn acknowledged(&self) -> usize {
+    pub(crate) fn acknowledged(&self) -> usize {
         self.seen().lines.len()
     }
 
     /// The next epoch begins at least a billion versions after `kept`.
-    pub(super) fn begin_loss(&self, kept: u64) {
+    pub(crate) fn begin_loss(&self, kept: u64) {
         let mut seen = self.seen();
         seen.lost.push(kept + 1..kept + 1_000_000_000);
         seen.floor.losses += 1;
     }
 
-    pub(super) fn begin_lag(&self) {
+    pub(crate) fn begin_lag(&self) {
         self.seen().large_left = Some(4);
     }
 
-    pub(super) fn begin_repair(&self) {
+    pub(crate) fn begin_repair(&self) {
         self.seen().floor.repairs += 1;
     }
 
-    pub(super) fn end_failover(&self) {
+    pub(crate) fn end_failover(&self) {
         let mut seen = self.seen();
         seen.floor.losses = seen.floor.losses.next_multiple_of(2);
         seen.floor.repairs = seen.floor.repairs.next_multiple_of(2);
@@ -89,7 +99,7 @@ impl History {
     }
 
     /// Checks that a rescued state has each acknowledged line of the last loss.
-    pub(super) fn assert_rescued(&self, lines: &[String]) {
+    pub(crate) fn assert_rescued(&self, lines: &[String]) {
         let seen = self.seen();
         for (version, (number, text)) in seen.lines.range(seen.lost.last().unwrap().clone()) {
             let found = lines.get(usize::try_from(*number).unwrap());
@@ -101,13 +111,30 @@ impl History {
         }
     }
 
-    pub(super) fn assert_sound(&self) {
+    /// Returns a number that changes with each failover that may lose writes, or `None` during one.
+    pub(crate) fn era(&self) -> Option<u64> {
+        let Floor {
+            losses, repairs, ..
+        } = self.seen().floor;
+        (losses % 2 == 0 && repairs % 2 == 0).then_some(losses + repairs)
+    }
+
+    pub(crate) fn is_lost(&self, version: u64) -> bool {
+        self.seen().is_lost(version)
+    }
+
+    /// Records a broken rule, which fails the test at its next wait.
+    pub(crate) fn violate(&self, what: String) {
+        self.seen().violations.push(what);
+    }
+
+    pub(crate) fn assert_sound(&self) {
         let violations = self.seen().violations.clone();
         assert!(violations.is_empty(), "{violations:#?}");
     }
 
     /// Repeats each command on one instance after the other until it succeeds, and reads from the next one in between.
-    pub(super) fn run_client(&self, name: usize, machines: &[Machine], has_ended: &AtomicBool) {
+    pub(crate) fn run_client(&self, name: usize, machines: &[Machine], has_ended: &AtomicBool) {
         let mut machines = machines
             .iter()
             .cycle()
@@ -118,7 +145,8 @@ impl History {
         };
         for count in 0.. {
             let mut text = format!("{name}-{count}");
-            let is_large = name == 0 && count % 16 == 2 && self.seen().allow_large();
+            let is_large =
+                self.has_large_lines && name == 0 && count % 16 == 2 && self.seen().allow_large();
             text.extend(is_large.then_some(LARGE));
             let before = self.seen().floor;
             let reply = loop {
@@ -137,11 +165,15 @@ impl History {
             if let Some(version) = self.unless_paused(|| machine.read()) {
                 self.seen().add_read(before, version);
             }
+            // The lines come in bursts, so that a run of many minutes keeps a small state.
+            if count % 8 == 7 {
+                thread::sleep(Duration::from_millis(400));
+            }
         }
     }
 
     /// Sends a command through one instance until it succeeds.
-    pub(super) fn send_through(&self, machine: &Machine) {
+    pub(crate) fn send_through(&self, machine: &Machine) {
         let text = format!("through-{}", self.acknowledged());
         let before = self.seen().floor;
         let reply = until("a command through each instance", || {
@@ -152,7 +184,7 @@ impl History {
     }
 
     /// Checks the last state, and returns a summary.
-    pub(super) fn check(&self, lines: &[String]) -> String {
+    pub(crate) fn check(&self, lines: &[String]) -> String {
         self.assert_sound();
         assert_eq!(
             BTreeSet::from_iter(lines).len(),
@@ -169,7 +201,10 @@ impl History {
             );
         }
         let lost = seen.lines.keys().filter(|it| seen.is_lost(**it)).count();
-        assert!(lost > 0 && seen.reads > 0, "the run has shown too little");
+        assert!(
+            (lost > 0 || seen.lost.is_empty()) && seen.reads > 0,
+            "the run has shown too little"
+        );
         format!(
             "{} commands, of which the log has lost {lost}, and {} reads",
             seen.lines.len(),

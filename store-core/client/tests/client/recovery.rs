@@ -24,9 +24,9 @@ use tokio::runtime::Runtime;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::COMMAND;
 use crate::service::*;
 
+const COMMAND: &str = "cargo test --workspace --test client -- recovery:: --include-ignored";
 /// More than the commands of one story.
 const RECEIPTS: usize = 500;
 

@@ -25,8 +25,6 @@ use crate::support::until;
 
 pub(crate) const BOUND: Duration = Duration::from_secs(14);
 const SLOTS: u64 = 12;
-/// An epoch has fewer versions, and the next one begins further away.
-const EPOCH: u64 = 500_000_000;
 
 /// The marks of the slots that are on.
 type Slots = BTreeMap<u64, u64>;
@@ -46,7 +44,7 @@ pub(crate) struct Clients<'a> {
 struct Seen {
     /// By its mark, the version of each command whose outcome is known, or `None` if it was not applied.
     outcomes: BTreeMap<u64, Option<u64>>,
-    /// The time and the version of each reply, and the [era](History::era) of its request.
+    /// The time and the version of each reply, and the [era](History::era) in which its whole call lies.
     acknowledged: Vec<(Instant, u64, Option<u64>)>,
     views: Vec<(u64, Slots)>,
 }
@@ -130,6 +128,7 @@ impl<'a> Clients<'a> {
         let sent = self
             .history
             .unless_paused(|| self.runtime.block_on(client.send(&id, &switch)));
+        let era = era.filter(|_| era == self.history.era());
         let mut seen = self.seen();
         match &sent {
             Ok(done) => {
@@ -238,8 +237,16 @@ impl<'a> Clients<'a> {
                 "the outcome of command {mark}"
             );
         }
-        // The last versions of an epoch may be lost.
-        let is_kept = |view: &&(u64, Slots)| results.range(view.0..view.0 + EPOCH).next().is_some();
+        // Around a failover, a mirror may show a state that is lost or replaced later. The replies of each era bound the others.
+        let mut eras = BTreeMap::new();
+        for &(_, version, era) in &seen.acknowledged {
+            if era.is_some() && !self.history.is_lost(version) {
+                let (first, last) = eras.entry(era).or_insert((version, version));
+                (*first, *last) = (version.min(*first), version.max(*last));
+            }
+        }
+        let is_kept =
+            |view: &&(u64, Slots)| eras.values().any(|it| (it.0..=it.1).contains(&view.0));
         let views: Vec<_> = seen.views.iter().filter(is_kept).collect();
         for (version, slots) in &views {
             let result = results.range(..=version).next_back().unwrap().1;

@@ -13,13 +13,15 @@ use std::{env, thread};
 use proposer::testing::Random;
 use proposer_postgres::{Resume, probe};
 use proposer_testing::{Flow, Pooler, PostgresServer, Proxy};
+use statehouse::Store;
 
 use crate::faults::{ACCIDENTS, Fault, restart_in_turn};
 use crate::history::History;
-use crate::ledger::Ledger;
+use crate::ledger::PreviousTables;
 use crate::machine::Machine;
 use crate::operator::Operator;
-use crate::process::{Request, Setup};
+use crate::protocol::Request;
+use crate::setup::Setup;
 use crate::shuffle;
 use crate::support::{PATIENCE, STANDBYS, Site, rescued_texts, until};
 use crate::world::World;
@@ -102,7 +104,8 @@ impl Database {
             is_partial: previous.is_some(),
             ..Setup::default()
         };
-        drop(Ledger::new(setup.database_at(&site.url()).create()).unwrap());
+        let log = setup.database_at(&site.url()).create();
+        drop(Store::<PreviousTables>::new(log).unwrap());
         let database = Self {
             site,
             setup,

@@ -12,8 +12,9 @@ use crate::clients::BOUND;
 use crate::database::DatabaseFault;
 use crate::ledger::LIFETIME;
 use crate::machine::{Machine, Output};
-use crate::process::{FILES, Request};
+use crate::protocol::Request;
 use crate::sabotage::{Part, Sabotage};
+use crate::setup::FILES;
 use crate::support::PATIENCE;
 use crate::world::{Log, World};
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crate::ledger::LARGE;
 use crate::machine::Machine;
-use crate::process::{Reply, Request};
+use crate::protocol::{Reply, Request};
 use crate::support::until;
 
 pub(crate) struct History {

@@ -1,10 +1,12 @@
 //! The tables and the commands of the service.
 
+use std::marker::PhantomData;
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use statehouse::prelude::*;
 use statehouse::service::{Liveness, StoreRefusal};
+use statehouse::store::{Kind, Schema};
 
 use crate::sabotage::{Part, Sabotage};
 
@@ -13,7 +15,6 @@ pub(crate) const LIFETIME: Duration = Duration::from_secs(12);
 /// A line that ends with this also pads the first line with spaces, so that its transaction takes two rows. The next one removes them.
 pub(crate) const LARGE: char = 'L';
 
-/// The previous release has only this table, and the receipts.
 #[derive(Clone, Debug, Serialize, Deserialize, Object)]
 pub(crate) struct Line {
     /// Counts from 0, without gaps.
@@ -75,9 +76,14 @@ pub(crate) struct Lease {
 
 schema! { pub(crate) struct Tables { Line, Receipt, Slot, Echo, Run, Agent, Lease } }
 
+schema! { pub(crate) struct PreviousTables { Line, Receipt } }
+
 pub(crate) type Ledger = Store<Tables>;
 
-pub(crate) fn texts(view: &Snapshot<Tables>) -> Vec<String> {
+pub(crate) fn texts<S: Schema>(view: &Snapshot<S>) -> Vec<String>
+where
+    Line: Kind<S>,
+{
     view.find(Query::<Line>::all())
         .map(|line| line.text.clone())
         .collect()
@@ -90,18 +96,23 @@ pub(crate) fn liveness() -> Liveness<Agent> {
 
 /// Appends a line, and returns its number with the leader's fencing token.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Fenced(pub(crate) String);
+#[serde(transparent, bound = "")]
+pub(crate) struct Fenced<S>(pub(crate) String, pub(crate) PhantomData<fn(S)>);
 
-impl ContextCommand for Fenced {
-    type Schema = Tables;
-    type State = Ledger;
+impl<S: Schema> ContextCommand for Fenced<S>
+where
+    Line: Kind<S>,
+    Receipt: Kind<S>,
+{
+    type Schema = S;
+    type State = Store<S>;
     type Reply = (u64, u64);
     type Error = String;
 
     fn execute_with(
         &self,
-        tx: &mut WriteTx<'_, Tables>,
-        context: &CommandContext<'_, Ledger>,
+        tx: &mut WriteTx<'_, S>,
+        context: &CommandContext<'_, Store<S>>,
     ) -> Result<(u64, u64), ExecuteError<String>> {
         Sabotage::BlockedTransaction.wait();
         // The lease may lapse at any time. Zero stands for that.

@@ -23,8 +23,9 @@ use tokio::net::TcpSocket;
 use crate::disk::Disk;
 use crate::history::History;
 use crate::ledger::Switch;
-use crate::process::{Member, Reply, Report, Request, SETUP, Setup};
+use crate::protocol::{Reply, Report, Request};
 use crate::sabotage::Sabotage;
+use crate::setup::{Member, SETUP, Setup};
 use crate::support::{PATIENCE, until};
 
 /// The test that runs the service, in this program and in that of the previous release.

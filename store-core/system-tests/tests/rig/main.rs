@@ -24,7 +24,9 @@ mod ledger;
 mod machine;
 mod operator;
 mod process;
+mod protocol;
 mod sabotage;
+mod setup;
 #[expect(dead_code, unused_macros, reason = "for other tests")]
 #[path = "../../../../proposer/postgres/tests/conformance/site.rs"]
 mod site;
@@ -55,7 +57,7 @@ const CLIENTS: usize = 6;
 #[test]
 #[ignore = "takes minutes: cargo xtask ci ignored"]
 fn on_a_journal() {
-    if let Ok(setup) = env::var(process::SETUP) {
+    if let Ok(setup) = env::var(setup::SETUP) {
         return process::run(&serde_json::from_str(&setup).unwrap());
     }
     for_each_seed(&command("on_a_journal"), 1, |seed| {

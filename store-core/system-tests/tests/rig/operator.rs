@@ -9,7 +9,7 @@ use statehouse::cli::{AdminCommand, RestoreCommand, ResumeCommand, StoreSettings
 
 use crate::history::History;
 use crate::machine::Machine;
-use crate::process::Setup;
+use crate::setup::Setup;
 use crate::support::{PASSWORD, until};
 
 #[derive(Clone, Copy, Debug)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::process::{Report, report};
+use crate::protocol::{Report, report};
 
 static ACTIVE: Mutex<Vec<Sabotage>> = Mutex::new(Vec::new());
 static CHANGED: Condvar = Condvar::new();

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::history::History;
 use crate::machine::Machine;
-use crate::process::{Reply, Request};
+use crate::protocol::{Reply, Request};
 use crate::support::until;
 
 const HOLDERS: [u64; 3] = [0, 1, 2];

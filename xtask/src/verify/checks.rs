@@ -126,7 +126,7 @@ pub(super) fn all() -> Result<Vec<Check>> {
         cluster()?,
         schema_histories()?,
         evolution("")?,
-        rig("rig", "--test-threads=4")?,
+        rig("rig", "")?,
         managers(DEBUG)?.env("TESTS_REQUIRE", &required),
         generated_types()?,
         control_loops()?,

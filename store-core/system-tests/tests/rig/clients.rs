@@ -102,7 +102,13 @@ impl<'a> Clients<'a> {
             (&proxied, "/resumable"),
             (&proxied, "/slots"),
         ];
-        let slots = slots.map(|(ports, path)| self.mirror(ports, path)).into();
+        let mut slots = Vec::from(slots.map(|(ports, path)| self.mirror(ports, path)));
+        // Each of these resumes on a process that has just started.
+        slots.extend(
+            proxied
+                .iter()
+                .map(|port| self.mirror(&[*port], "/resumable")),
+        );
         let echoes = self.mirror(&self.direct, "/echoes");
         for mirror in &self.mirrors.get_or_init(|| (slots, echoes)).0 {
             scope.spawn(|| self.watch(mirror, || is_over.load(SeqCst)));
@@ -179,7 +185,7 @@ impl<'a> Clients<'a> {
             }
             drop(seen);
             last = (version, era);
-            thread::sleep(Duration::from_millis(20));
+            thread::sleep(Duration::from_millis(5));
         }
     }
 
@@ -250,7 +256,15 @@ impl<'a> Clients<'a> {
         let views: Vec<_> = seen.views.iter().filter(is_kept).collect();
         for (version, slots) in &views {
             let result = results.range(..=version).next_back().unwrap().1;
-            assert_eq!(slots, result, "a mirror at version {version}");
+            let near = runs.iter().filter(|it| it.0.abs_diff(*version) < 20);
+            let shown = seen.views.iter().filter(|it| it.0.abs_diff(*version) < 20);
+            assert_eq!(
+                slots,
+                result,
+                "a mirror at version {version}, near {:?} {:?}",
+                Vec::from_iter(near),
+                Vec::from_iter(shown)
+            );
         }
         assert!(
             !runs.is_empty() && !views.is_empty(),

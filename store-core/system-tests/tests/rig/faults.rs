@@ -231,6 +231,10 @@ fn hang_disks(world: &mut World<'_>, victim: &Machine, others: &[&Machine]) {
     });
     let (hanging, began) = ([hanging, &[victim]].concat(), Instant::now());
     sabotage_all(&hanging, Sabotage::HangingFlush, true);
+    eprintln!(
+        "    the disks of {:?}",
+        Vec::from_iter(hanging.iter().map(|it| &it.name))
+    );
     world.leader_first()[0].ask(&Request::Flood);
     for machine in &hanging {
         world.await_problem(PATIENCE, machine, "disk_hangs: the disk hangs");

@@ -230,8 +230,7 @@ fn run(
         }
     });
     history.assert_sound();
-    println!(
-        "{log:?}, seed {seed}: {}",
-        clients.check(&machines[0].runs())
-    );
+    for machine in machines {
+        println!("{log:?}, seed {seed}: {}", clients.check(&machine.runs()));
+    }
 }

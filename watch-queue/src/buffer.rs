@@ -29,7 +29,7 @@ pub(crate) struct Buffer<E: Topics> {
     lag: Policy<E>,
     capacity: usize,
     after: Position,
-    /// While batches are buffered: the reader has received everything up to here.
+    /// The reader has received everything up to here. While no batch is buffered, it may have received more.
     received: Position,
     missed: u64,
     /// Why the subscription ended. Buffered batches can still be received.
@@ -164,7 +164,7 @@ impl<E: Topics> Buffer<E> {
         while let Some(batch) = batches.pop_front() {
             discarded.push(batch);
         }
-        let resume_from = self.received.max(self.after);
+        let resume_from = self.received();
         // An earlier reason has promised the dropped batches.
         Some(*self.end.insert(RecvError::Lagged { resume_from }))
     }
@@ -213,9 +213,9 @@ impl<E: Topics> Buffer<E> {
         self.missed
     }
 
-    /// Returns the position up to which publications are skipped.
-    pub(crate) const fn after(&self) -> Position {
-        self.after
+    /// Returns a position up to which the reader has received or skipped everything.
+    pub(crate) fn received(&self) -> Position {
+        self.received.max(self.after)
     }
 
     /// Whether the buffer is full and the subscription still open.

@@ -169,7 +169,8 @@ impl<E: Topics> Subscriber<E> {
         let completed = self.registry.completed();
         self.subscription.with_buffer(|buffer| {
             let goes_on = buffer.end_reason().is_none() && buffer.len() == 0;
-            goes_on.then(|| completed.max(buffer.after()))
+            // The reader may have taken a batch whose publication is still visiting other subscribers.
+            goes_on.then(|| completed.max(buffer.received()))
         })
     }
 

@@ -341,3 +341,17 @@ fn progress_is_never_ahead_of_deliveries() {
         assert_eq!(subscriber.progress(), Some(Position::new(1)));
     });
 }
+
+/// Regression: a reader that was quicker than the end of the publication got the position before it. Resuming there repeated the batch.
+#[test]
+fn progress_is_never_behind_a_received_batch() {
+    loom::model(|| {
+        let queue = queue();
+        let subscriber = queue.subscribe([1], Options::new());
+        let publisher = publisher(&queue, 1, &[1]);
+        if !received(&subscriber).is_empty() {
+            assert_eq!(subscriber.progress(), Some(Position::new(1)));
+        }
+        publisher.join().unwrap();
+    });
+}

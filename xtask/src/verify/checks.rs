@@ -3,7 +3,7 @@
 //! They select their tests with `--workspace`. With `--package`, cargo would choose other features and build the dependencies again.
 //!
 //! `cargo xtask verify` builds these checks, and then runs them for 15 minutes, or for `--minutes N`. Each check first runs once, even if
-//! that exceeds the budget. Those with a share then divide the rest of the time. The first seed is random, unless `--seed` sets it.
+//! that exceeds the budget. The checks with a share then divide the rest of the time. The first seed is random, unless `--seed` sets it.
 //!
 //! | check | what it runs | share |
 //! |---|---|---|

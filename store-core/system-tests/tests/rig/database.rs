@@ -76,7 +76,7 @@ const OPERATIONS: [DatabaseFault; 6] = [
 
 pub(crate) struct Database {
     site: Site,
-    /// That of the operator.
+    /// The operator's settings.
     setup: Setup,
     /// That of the current server, if the instances use one.
     pooler: Option<Pooler>,

@@ -8,11 +8,12 @@ use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use std::{env, fs};
 
+use proposer::internal::lock;
 use proposer_raft::Authority;
 use proposer_testing::Proxy;
 use rustix::process::{Pid, Signal, kill_process};
@@ -42,8 +43,8 @@ pub(crate) struct Machine {
     pub(crate) name: String,
     /// Its ways to the others. An instance has the two hosts of its URL, and a member has the next member and the one after that.
     pub(crate) links: Vec<Proxy>,
-    /// What its next start gets.
-    pub(crate) setup: Mutex<Setup>,
+    /// The settings of its next start.
+    setup: Mutex<Setup>,
     /// Whether a fault has made the process unhealthy, so that `/healthz` may fail.
     pub(crate) is_doomed: AtomicBool,
     pub(crate) disk: Option<Disk>,
@@ -99,10 +100,6 @@ impl Port {
     fn get(&self) -> u16 {
         self.0.local_addr().unwrap().port()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Machine {
@@ -398,7 +395,7 @@ impl Machine {
         }
     }
 
-    /// Prints what a failed test needs, and ends the process, for which other threads may wait.
+    /// Prints the problems and the last lines of the log, and ends the process, for which other threads may wait.
     pub(crate) fn abandon(&self) {
         let problems = self.problems();
         self.stop(true);

@@ -11,7 +11,7 @@
 //!
 //! | variable | effect |
 //! |---|---|
-//! | `RIG_FAULTS` | `all` adds two of the faults that take minutes to each seed. Names with commas, such as `Kill,FullDisk`, select only those |
+//! | `RIG_FAULTS` | `all` adds two of the faults that take minutes to each seed. Names with commas, such as `Kill,FullDisk`, select only the named faults |
 //! | `PREVIOUS_INSTANCE` | the test program `postgres` of the previous release. In `across_failovers`, the instances begin with it, and are upgraded one at a time |
 #![cfg(target_os = "linux")]
 
@@ -129,7 +129,7 @@ fn service_faults(log: Log, seed: u64, random: &mut Random) -> Vec<Fault> {
     plan(faults, random)
 }
 
-/// Returns those of these faults that `RIG_FAULTS` selects, in a random order.
+/// Returns the faults that `RIG_FAULTS` selects, in a random order.
 fn plan(mut faults: Vec<Fault>, random: &mut Random) -> Vec<Fault> {
     if let Some(names) = env::var("RIG_FAULTS").ok().filter(|it| it != "all") {
         faults.retain(|fault| names.split(',').any(|it| fault.is_called(it)));

@@ -17,7 +17,7 @@ pub(crate) enum Sabotage {
     BlockedTransaction,
     HangingFlush,
     FailingReconciler,
-    /// That filter logs a long line for each change.
+    /// The watch's filter logs a long line for each change.
     Chatter,
     /// It ends with the first panic.
     Panic(Part),

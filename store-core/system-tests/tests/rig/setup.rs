@@ -1,4 +1,4 @@
-//! What a process of the service is told at its start, and how it opens its log.
+//! The settings of a process of the service, and the code that opens its log.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! What each fault may use, and the rules for what follows it: progress, the right problem, and no false alarm.
+//! The machines and clients of a run, and the rules for what follows it: progress, the right problem, and no false alarm.
 
 use std::thread;
 use std::time::{Duration, Instant};

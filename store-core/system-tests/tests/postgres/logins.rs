@@ -1,6 +1,7 @@
 //! Passwords, several hosts, and TLS.
 
 use std::io;
+use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
 use proposer::DatabaseProblem::{Settings, Unavailable};
@@ -8,7 +9,7 @@ use proposer_testing::Flow;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
 use crate::ledger::{Ledger, write};
-use crate::support::{PASSWORD, Site, assert_refused, latest, site, until};
+use crate::support::{PASSWORD, Site, assert_refused, hasty, latest, site, until};
 
 #[test]
 fn a_callback_supplies_the_password_of_each_login() {
@@ -47,12 +48,9 @@ fn a_callback_supplies_the_password_of_each_login() {
 fn an_instance_finds_the_primary_among_several_hosts() {
     let site = site!(own_server);
     write(&site.create(), "a");
-    let (standby, (silent, _), (refusing, _)) = (
-        site.server.standby("standby"),
-        site.proxied(),
-        site.proxied(),
-    );
-    silent.set(Flow::Silent);
+    let (standby, (refusing, _)) = (site.synchronous_standby(), site.proxied());
+    // A silent proxy would open connections to the server, and those would hold up its crash for a minute.
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     refusing.set(Flow::Refused);
     let url = |ports: &[u16]| {
         let hosts: Vec<_> = ports
@@ -66,7 +64,7 @@ fn an_instance_finds_the_primary_among_several_hosts() {
         )
     };
     let ports = [
-        silent.port(),
+        silent.local_addr().unwrap().port(),
         refusing.port(),
         standby.port(),
         site.server.port(),
@@ -76,13 +74,13 @@ fn an_instance_finds_the_primary_among_several_hosts() {
         Unavailable,
         "does not allow writes",
     );
-    let store = until("a start", || {
-        Ledger::new(site.database_at(&url(&ports)).open()).ok()
-    });
+    // After a promotion, an instance may wait several leases for others.
+    let database = site.database_at(&url(&ports)).options(hasty());
+    let store = until("a start", || Ledger::new(database.open()).ok());
     assert_eq!(latest(&store), ["a"]);
 
     site.server.crash();
-    standby.run("pg_ctl", &["promote"]);
+    standby.promote();
     assert_eq!(latest(&store), ["a"]);
 }
 

@@ -236,7 +236,18 @@ pub(crate) fn rescued_texts(database: &Database, version: Version) -> Vec<String
 /// Returns the texts after a linearizable read.
 #[track_caller]
 pub(crate) fn latest(store: &Ledger) -> Vec<String> {
-    texts(&until("a read", || store.view_latest().wait().ok()))
+    let mut last_error = String::new();
+    let view = until("a read", || {
+        let read = store.view_latest().wait();
+        if let Err(error) = &read
+            && last_error != error.to_string()
+        {
+            last_error = error.to_string();
+            eprintln!("a read has failed: {error}; {:?}", store.health());
+        }
+        read.ok()
+    });
+    texts(&view)
 }
 
 #[track_caller]

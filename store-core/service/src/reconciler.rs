@@ -390,7 +390,8 @@ impl<S: Schema, O: Kind<S>> Reconciler<S, O> {
                 .hang(self.name(), now)
                 .filter(|_| self.timeout.is_none());
             hangs = hang.is_some();
-            let problem = hang.or_else(|| schedule.problem(self.name(), now));
+            let problems = hang.into_iter().chain(schedule.problem(self.name(), now));
+            let problem = problems.reduce(|hang, failure| format!("{hang}; {failure}"));
             match (
                 std::mem::replace(&mut has_problem, problem.is_some()),
                 problem,

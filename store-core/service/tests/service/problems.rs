@@ -129,6 +129,23 @@ async fn a_long_run_is_a_problem_unless_its_time_limit_allows_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_run_that_hangs_hides_no_failing_key() {
+    let store = store();
+    (7..=8).for_each(|id| _ = set(&store, id, 0));
+    let reconciler = Reconciler::new(&store, Query::<Counter>::all());
+    tokio::spawn(reconciler.run(async |item| match item.object.id {
+        7 => std::future::pending().await,
+        _ => Err("no route".into()),
+    }));
+    sleep(11 * MINUTE).await;
+    let [problem] = details(&store).try_into().unwrap();
+    assert!(
+        problem.contains("key 7 has not ended") && problem.ends_with("no route"),
+        "{problem}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failing_key_keeps_only_the_beginning_of_a_long_error() {
     let store = store();
     set(&store, 7, 0);

@@ -7,6 +7,9 @@
  */
 export function mirror(url, show, getHeaders = () => ({})) {
   const [PATIENCE_MS, HOUR_MS, PAUSE_MS, PAUSE_MAX_MS] = [14000, 3600000, 1000, 300000];
+  const STAY_MS = 120000;
+  const SILENT =
+    "the server is silent; if each connection ends like this, a proxy buffers the stream, so turn that off";
   let [objects, incoming, isCurrent, lastId] = [new Map(), new Map(), false, ""];
   let [request, began, expiry, silence, isStopped] = [new AbortController(), 0, 0, 0, false];
   /** The keys of `incoming` that are strings such as "80", whose text a key of another type can have, too. */
@@ -14,6 +17,8 @@ export function mirror(url, show, getHeaders = () => ({})) {
   /** @type {Error | undefined} */
   let failure;
   let [pause, retry, isHopeless] = [PAUSE_MS, 0, false];
+  /** A rolling restart gathers the mirrors on few servers. So a resumable one asks the balancer again after a while. */
+  let [movesAt, isMoving] = [Infinity, false];
 
   function tell() {
     try {
@@ -57,15 +62,16 @@ export function mirror(url, show, getHeaders = () => ({})) {
     const age = performance.now() - began - elapsed_ms;
     began += Math.min(age, 0); // This clock is slower than the server's.
     stayCurrentFor(PATIENCE_MS - Math.max(age, 0));
+    isMoving = lastId !== "" && performance.now() >= movesAt;
   }
   function expectBytes() {
     clearTimeout(silence);
     // A dead connection reports no error.
-    silence = self.setTimeout(() => request.abort(new Error("the server is silent")), PATIENCE_MS);
+    silence = self.setTimeout(() => request.abort(new Error(SILENT)), PATIENCE_MS);
   }
-  /** Reads one connection, and throws why it has ended. */
+  /** Reads one connection, and throws why it has ended, unless the mirror moves. */
   async function read() {
-    [request, began, pause] = [new AbortController(), performance.now(), PAUSE_MS];
+    [request, began, pause, isMoving] = [new AbortController(), performance.now(), PAUSE_MS, false];
     expectBytes();
     const headers = new Headers(getHeaders());
     if (lastId) headers.set("last-event-id", lastId);
@@ -85,6 +91,7 @@ export function mirror(url, show, getHeaders = () => ({})) {
       const events = (rest + part.value).split("\n\n");
       rest = events.pop() ?? "";
       for (const event of events) if (!isStopped) receive(event);
+      if (isMoving) return;
     }
     throw new Error(type.startsWith("text/event-stream") ? "the stream has ended" : `this is no stream, but ${type}`);
   }
@@ -92,12 +99,13 @@ export function mirror(url, show, getHeaders = () => ({})) {
     await read().catch((thrown) => {
       const error = request.signal.reason ?? thrown;
       if (!isStopped && error.message !== failure?.message) console.warn(error);
-      failure = error;
+      [failure, isMoving] = [error, false];
     });
     clearTimeout(silence);
     request.abort();
-    stayCurrentFor(0);
-    if (!isStopped && !isHopeless) retry = self.setTimeout(connect, pause);
+    movesAt = isMoving ? Infinity : performance.now() + STAY_MS * (1 + Math.random());
+    if (!isMoving) stayCurrentFor(0);
+    if (!isStopped && !isHopeless) retry = self.setTimeout(connect, isMoving ? 0 : pause);
   }
   connect();
   return () => {

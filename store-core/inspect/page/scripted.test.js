@@ -41,7 +41,7 @@ async function start(context, first) {
     context.mock.timers.tick(ms);
     return fetch.mock.callCount();
   };
-  return { shown, warn, fetch, requestsAfter };
+  return { answers, shown, warn, fetch, requestsAfter };
 }
 
 const options = { timeout: 60000 };
@@ -82,6 +82,42 @@ test("the error of a stream is shown and logged until the mirror is current", op
   assert.equal(requestsAfter(1000), 2);
   while (!shown.some((it) => it.isCurrent && !it.error)) await setImmediate();
 });
+
+for (const id of ["7", ""]) {
+  test(
+    `some minutes after a failure, a mirror with the ID "${id}" moves ${id ? "once" : "never"}`,
+    options,
+    async (context) => {
+      let now = 0;
+      context.mock.method(performance, "now", () => now);
+      const { answers, shown, fetch, requestsAfter } = await start(context, result(""));
+      const [second, third] = [new TransformStream(), new TransformStream()];
+      answers.push(
+        ...[second, third].map(({ readable }) => new Response(readable.pipeThrough(new TextEncoderStream()))),
+      );
+      requestsAfter(1000);
+      shown.length = 0;
+      /** Sends a heartbeat, and returns the number of requests. @type {(to: TransformStream, elapsed: number) => Promise<number>} */
+      async function beat({ writable }, elapsed) {
+        now += 120000;
+        const [writer, count] = [writable.getWriter(), shown.length];
+        await writer.write(`id: ${id}\ndata: {"type":"heartbeat","elapsed_ms":${elapsed}}\n\n`);
+        writer.releaseLock();
+        do await setImmediate();
+        while (shown.length === count);
+        return requestsAfter(0);
+      }
+      now -= 1;
+      assert.equal(await beat(second, 119999), 2);
+      now += 1;
+      assert.equal(await beat(second, 240000), id ? 3 : 2);
+      if (!id) return;
+      assert.equal(fetch.mock.calls[2].arguments[1].headers.get("last-event-id"), id);
+      for (const elapsed of [120000, 240000]) assert.equal(await beat(third, elapsed), 3);
+      assert(shown.every((it) => it.isCurrent));
+    },
+  );
+}
 
 for (const [after, pause] of Object.entries({ 60: 60000, "Fri, 01 Jan 2100 00:00:00 GMT": 300000, soon: 1000 })) {
   test(`a status is shown, and Retry-After: ${after} gives a pause of ${pause} ms`, options, async (context) => {

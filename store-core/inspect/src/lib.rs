@@ -204,6 +204,6 @@ pub use inspector::{AccessChosen, AccessUnchosen, HasAccess, Inspector};
 pub use metrics::Metrics;
 #[doc(hidden)]
 pub use open_files::raise_file_limit;
-pub use probes::probes;
+pub use probes::{probes, reason_to_restart};
 pub use query::query_page;
 pub use server::serve;

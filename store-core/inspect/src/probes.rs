@@ -38,12 +38,16 @@ pub fn probes<S: Schema>(store: &Store<S>) -> Router {
 }
 
 async fn liveness<S: Schema>(State(store): State<Store<S>>) -> Answer {
-    if answer(&store.health(), Severity::Restart).is_ok() {
-        return Ok(OK);
-    }
+    reason_to_restart(&store).await.map_or(Ok(OK), failed)
+}
+
+/// Returns why `/healthz` fails, if it does. `stated` uses it, too.
+#[doc(hidden)]
+pub async fn reason_to_restart<S: Schema>(store: &Store<S>) -> Option<&'static str> {
+    worst(&store.health(), Severity::Restart)?;
     // After a freeze of the process, this request may get its turn before the thread that seems to stand still.
     sleep(SECOND_LOOK).await;
-    answer(&store.health(), Severity::Restart)
+    worst(&store.health(), Severity::Restart)
 }
 
 async fn readiness<S: Schema>(State(store): State<Store<S>>, RawQuery(query): RawQuery) -> Answer {
@@ -54,7 +58,9 @@ async fn readiness<S: Schema>(State(store): State<Store<S>>, RawQuery(query): Ra
         Err(_) => false,
     };
     let problems = store.health();
-    answer(&problems, Severity::NotReady)?;
+    if let Some(why) = worst(&problems, Severity::NotReady) {
+        return failed(why);
+    }
     if !is_current {
         return failed(match store.cluster().and_then(Cluster::as_instances) {
             Some(_) => "this instance has not caught up with the database",
@@ -69,12 +75,10 @@ async fn readiness<S: Schema>(State(store): State<Store<S>>, RawQuery(query): Ra
     Ok(OK)
 }
 
-/// Fails with the worst problem, if it has at least this severity.
-fn answer(problems: &[Problem], fails_from: Severity) -> Answer {
-    match problems.first() {
-        Some(worst) if worst.kind.severity() >= fails_from => failed(worst.kind.public_text()),
-        _ => Ok(OK),
-    }
+/// Returns the text of the worst problem, if it has at least this severity.
+fn worst(problems: &[Problem], fails_from: Severity) -> Option<&'static str> {
+    let worst = problems.first()?;
+    (worst.kind.severity() >= fails_from).then_some(worst.kind.public_text())
 }
 
 /// Takes only a constant, so that no answer can show data.

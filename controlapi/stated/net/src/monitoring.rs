@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::server::conn::http1;
@@ -17,6 +18,7 @@ use stated_manager::cluster::Cluster;
 use stated_manager::demotion::Demotion;
 use stated_manager::shutdown::Shutdown;
 use store_core::{Severity, Store, StoreOptions};
+use store_inspect::reason_to_restart;
 use store_objects::Orchestration;
 
 use super::metrics::{self, StoreTimes};
@@ -91,12 +93,14 @@ pub(super) struct Monitoring {
 impl Monitoring {
     /// Answers requests until the future is dropped.
     pub(super) async fn serve(self, listener: TcpListener) {
-        serve(listener, Arc::new(move |path| self.answer(path))).await;
+        let monitoring = Arc::new(self);
+        let answer = move |path| Arc::clone(&monitoring).answer(path).boxed();
+        serve(listener, Arc::new(answer)).await;
     }
 
-    fn answer(&self, path: &str) -> Response<String> {
-        match path {
-            "/healthz" => of_health(self.problem(Severity::Restart)),
+    async fn answer(self: Arc<Self>, path: String) -> Response<String> {
+        match &*path {
+            "/healthz" => of_health(reason_to_restart(&self.store).await),
             "/readyz" => of_health(self.obstacle()),
             "/metrics" => {
                 let mut response = Response::new(metrics::text(
@@ -118,12 +122,6 @@ impl Monitoring {
         }
     }
 
-    /// Returns the public text of the store's worst problem, if it has at least this severity.
-    fn problem(&self, least: Severity) -> Option<&'static str> {
-        let worst = self.store.health().first()?.kind;
-        (worst.severity() >= least).then_some(worst.public_text())
-    }
-
     /// Returns why the server cannot handle requests at the moment.
     fn obstacle(&self) -> Option<&'static str> {
         // These two come first, because they explain why a manager loses its leader.
@@ -133,7 +131,8 @@ impl Monitoring {
         if self.demotion.check().is_err() {
             return Some("this manager was demoted");
         }
-        self.problem(Severity::NotReady)
+        let worst = self.store.health().first()?.kind;
+        (worst.severity() >= Severity::NotReady).then_some(worst.public_text())
     }
 }
 
@@ -141,12 +140,12 @@ impl Monitoring {
 pub(super) async fn serve_not_ready(listener: TcpListener, reason: String) {
     serve(
         listener,
-        Arc::new(move |path| of_health((path != "/healthz").then_some(&reason))),
+        Arc::new(move |path| ready(of_health((path != "/healthz").then_some(&reason))).boxed()),
     )
     .await;
 }
 
-type Answer = dyn Fn(&str) -> Response<String> + Send + Sync;
+type Answer = dyn Fn(String) -> BoxFuture<'static, Response<String>> + Send + Sync;
 
 async fn serve(listener: TcpListener, answer: Arc<Answer>) {
     let listener = tokio::net::TcpListener::from_std(listener);
@@ -154,7 +153,7 @@ async fn serve(listener: TcpListener, answer: Arc<Answer>) {
     let visit = move |stream, _| {
         let answer = Arc::clone(&answer);
         let answer = service_fn(move |request: Request<Incoming>| {
-            ready(Ok::<_, !>(answer(request.uri().path())))
+            answer(request.uri().path().to_owned()).map(Ok::<_, !>)
         });
         let mut http = http1::Builder::new();
         let serving = http

@@ -179,7 +179,7 @@ fn mutated_files(copy: &Path) -> Result<BTreeMap<PathBuf, String>> {
 fn build(check: Check, copy: &Path) -> Result<Check> {
     let mut check = check
         .env("CARGO_TARGET_DIR", "target/mutations/build")
-        .env("RUSTFLAGS", "-Awarnings");
+        .env("CARGO_BUILD_WARNINGS", "allow");
     let manifest = format!("{}/Cargo.toml", workspace::relative(copy));
     for command in &mut check.commands {
         *command = command

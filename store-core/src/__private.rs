@@ -7,6 +7,8 @@ pub use crate::object::codec::findings::Findings;
 #[cfg(feature = "derive")]
 pub use crate::object::codec::messagepack;
 pub use crate::object::fit::tree::Tree;
+#[cfg(feature = "derive")]
+pub use crate::object::index_of::{IndexOf, UnreadableIndex};
 pub use crate::object::key::point_in_time::PointInTime;
 pub use crate::object::key::{KeyPart, UnsizedKeyPart};
 #[cfg(feature = "derive")]

@@ -24,3 +24,19 @@ pub fn catch_no_state<T>(work: impl FnOnce() -> T) -> Result<T, crate::NoState> 
 pub fn handle_for<B: crate::Schema, S: crate::Schema>(store: &crate::Store<S>) -> crate::Store<B> {
     crate::Store::of(std::sync::Arc::clone(&store.core))
 }
+
+/// Returns the table to which the keys of an index refer, if it is a reference.
+#[must_use]
+pub fn target_of<O: crate::Object>(index: &str) -> Option<&'static str> {
+    let mut references = crate::object::reference::References::<O>::declared().into_iter();
+    Some(references.find(|it| it.index == index)?.target_table)
+}
+
+/// Passes each key that an object has in an index.
+pub fn for_each_key<O, K: ?Sized>(
+    index: crate::Index<O, K>,
+    object: &O,
+    mut visit: impl FnMut(&K) + Send + Sync,
+) {
+    index.visit_keys(object, &mut |key, _| visit(key));
+}

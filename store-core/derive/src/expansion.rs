@@ -24,7 +24,9 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
     let table = declaration.table();
     let constants = indexes.iter().map(|index| constant(declaration, index));
     let constants = (!indexes.is_empty()).then(|| quote!(impl #name { #(#constants)* }));
-    let list = list(indexes, options);
+    let all_indexes = all_indexes(indexes, options);
+    let list = list(&all_indexes);
+    let all_indexes = all_indexes.iter().map(|(_, index)| index);
     let (references, targets) = references(declaration).unzip();
     let format = options.format.map(|format| {
         let format = Literal::u32_unsuffixed(format);
@@ -75,9 +77,10 @@ pub(crate) fn expand(declaration: &Declaration<'_>) -> TokenStream {
             #references
 
             fn visit_type(visitor: &mut impl __store::__private::TypeVisitor) {
-                use __store::__private::UnreadableKey as _;
+                use __store::__private::{UnreadableIndex as _, UnreadableKey as _};
                 visitor.derived::<Self>();
                 <__store::__private::KeyField<Self, #field_type>>::visit(visitor);
+                #(__store::__private::IndexOf(#all_indexes).visit(visitor);)*
             }
 
             fn for_each_field(&self, mut visit: impl ::std::ops::FnMut(&dyn ::std::any::Any)) {
@@ -271,20 +274,26 @@ fn type_and_value(part: &Part<'_>) -> (TokenStream, TokenStream) {
     }
 }
 
-/// Returns the function that lists the indexes, if there are any.
-fn list(indexes: &[Index<'_>], options: &Options) -> Option<TokenStream> {
+/// Returns the expression of each index, derived or written by hand, and where its errors belong.
+fn all_indexes(indexes: &[Index<'_>], options: &Options) -> Vec<(Span, TokenStream)> {
     let own = indexes.iter().map(|index| {
         let span = at(index.span);
         let name = Ident::new(&index.constant(), span);
-        quote_spanned!(span=> .add(Self::#name))
+        (span, quote_spanned!(span=> Self::#name))
     });
     let by_hand = options.indexes.iter();
-    let by_hand = by_hand.map(|index| quote_spanned!(at(index.span())=> .add(#index)));
-    let all: Vec<_> = own.chain(by_hand).collect();
+    let by_hand = by_hand.map(|index| (at(index.span()), quote!(#index)));
+    own.chain(by_hand).collect()
+}
+
+/// Returns the function that lists the indexes, if there are any.
+fn list(all: &[(Span, TokenStream)]) -> Option<TokenStream> {
+    let calls = all.iter();
+    let calls = calls.map(|(span, index)| quote_spanned!(*span=> .add(#index)));
     (!all.is_empty()).then(|| {
         quote! {
             fn indexes(list: &mut __store::plumbing::Indexes<Self>) {
-                list #(#all)*;
+                list #(#calls)*;
             }
         }
     })

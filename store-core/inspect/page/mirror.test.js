@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -204,6 +204,20 @@ test("a mirror is right, or says that it is stale", async (context) => {
     await notices(3, "a dead connection");
     processes.get(3)?.kill("SIGCONT");
     await shows(expected);
+  });
+
+  await context.test("the page shows why a reconciler and a task fail, until they work again", async () => {
+    /** @type {{ id: string, is_leader: boolean }[]} */
+    const members = (await (await call(1, "api/overview")).json()).cluster.members;
+    await inspector.goto(`${PROXY}/${members.find((member) => member.is_leader)?.id}/`);
+    rmSync(join(dir, "copies"), { recursive: true });
+    await write(1, "6", "not copied");
+    await inspector.locator("#reconcilers").getByText("key 6: cannot write copies/6: No such file").waitFor();
+    await inspector.locator("#tasks").getByText("cannot read copies: No such file").waitFor();
+    await inspector.locator("#problems").getByText("keeps failing").waitFor({ timeout: 300000 });
+    await inspector.screenshot({ path: `${TARGET}/page/failing.png` });
+    mkdirSync(join(dir, "copies"));
+    await inspector.locator("aside .bad, #problems li").first().waitFor({ state: "detached", timeout: 300000 });
   });
 
   await context.test("a restore takes the mirror back", async () => {

@@ -1,8 +1,10 @@
 // Shows the API live. Data becomes only text nodes, never markup. The address holds the whole view.
 
 /**
- * @typedef {{ key: string, version: number, object: unknown }} Row
- * @typedef {{ rows: Row[], next: string | null }} Page
+ * @typedef {{ index: string, table: string, key: string }} Reference
+ * @typedef {{ key: string, version: number, object: unknown, references?: Reference[] }} Row
+ * @typedef {{ rows: Row[], next: string | null, referrers: { table: string, index: string }[] }} Page
+ * @typedef {{ name: string, objects: number, indexes: string[] }} Table
  * @typedef {{ position: string, changes?: (Row & { change: string })[] }} Line
  * @typedef {{ id: string, address: string, is_leader: boolean, is_voter: boolean, is_in_contact: boolean, lag: number,
  *   is_flush_overdue: boolean, differing_tables: string[] | null }} Member
@@ -11,7 +13,7 @@
  * @typedef {{ name: string, is_active: boolean, failures: number, error: string | null }} Task
  * @typedef {{ kind: string, severity: string, text: string, advice: string }} Problem
  * @typedef {{ id: string, term: number, certificate_expiry: number | null, members: Member[] }} Cluster
- * @typedef {{ version: number, tables: { name: string, objects: number }[], reconcilers: Reconciler[], tasks: Task[],
+ * @typedef {{ version: number, tables: Table[], reconcilers: Reconciler[], tasks: Task[],
  *   cluster: Cluster | null, state_bytes: number | null, quota: number | null, problems: Problem[] }} Overview
  */
 
@@ -41,7 +43,7 @@ const input = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (byI
 const sleep = (/** @type {number} */ ms) => new Promise((wake) => setTimeout(wake, ms));
 const address = () => new URLSearchParams(location.hash.slice(1));
 
-/** @type {(tag: string, content: string | Node[], attributes?: Record<string, string>) => HTMLElement} */
+/** @type {(tag: string, content: string | (string | Node)[], attributes?: Record<string, string>) => HTMLElement} */
 function element(tag, content, attributes = {}) {
   const node = document.createElement(tag);
   node.append(...[content].flat());
@@ -162,6 +164,13 @@ function showProblems({ problems, cluster }) {
   fill(byId("problems"), all.map(line));
 }
 
+/** @type {(table?: Table) => void} */
+function showIndexes(table) {
+  const option = (/** @type {string} */ value) =>
+    element("option", value || "primary key", value === address().get("index") ? { value, selected: "" } : { value });
+  fill(byId("index"), table?.indexes.length ? ["", ...table.indexes].map(option) : []);
+}
+
 /** @type {() => Promise<void>} */
 async function showOverview() {
   try {
@@ -175,6 +184,7 @@ async function showOverview() {
       return element("li", [anchor, element("span", objects.toLocaleString(), { class: "dim" })]);
     });
     fill(byId("tables"), items);
+    showIndexes(tables.find(({ name }) => name === address().get("table")));
     fill(byId("members"), cluster?.members.map((member) => memberCard(member, cluster.id)) ?? []);
     fill(byId("reconcilers"), reconcilers.map(reconcilerCard));
     fill(byId("tasks"), tasks.map(taskCard));
@@ -220,14 +230,35 @@ function withTimes(object) {
 
 /**
  * Goes to the page after these keys, which are the last ones of the earlier pages.
- * @type {(table: string, cursors: string[]) => void}
+ * @type {(cursors: string[]) => void}
  */
-function turnTo(table, cursors) {
-  location.hash = `${new URLSearchParams([["table", table], ...cursors.map((key) => ["after", key])])}`;
+function turnTo(cursors) {
+  const target = address();
+  target.delete("after");
+  for (const key of cursors) target.append("after", key);
+  location.hash = `${target}`;
+}
+
+/** @type {(reference: Reference) => HTMLElement} */
+function linkTo({ table, key }) {
+  return link(unambiguous(key), { table, key });
+}
+
+/**
+ * Links the objects to which one refers, and those that refer to it.
+ * @type {(row: Row, referrers: Page["referrers"]) => HTMLElement[]}
+ */
+function linksOf({ key: value, references = [] }, referrers) {
+  const line = (/** @type {string} */ label, /** @type {HTMLElement} */ anchor) =>
+    element("li", [element("span", label, { class: "dim" }), anchor]);
+  return [
+    ...references.map((it) => line(`${it.index} refers to ${it.table}`, linkTo(it))),
+    ...referrers.map(({ table, index }) => line("referred to by", link(`${table}.${index}`, { table, index, value }))),
+  ];
 }
 
 /** @type {(table: string, page: Page) => void} */
-function drawRows(table, { rows, next }) {
+function drawRows(table, { rows, next, referrers }) {
   const fields = rows.map(
     ({ object }) => new Map(Object.entries(object instanceof Object ? object : { value: object })),
   );
@@ -238,23 +269,28 @@ function drawRows(table, { rows, next }) {
   const names = all.filter((name) => name !== key && name !== "meta").slice(0, COLUMNS_MAX);
   const titles = rows.length > 0 ? [key ?? "key", ...names, "version"] : [];
   const lines = rows.map((row, place) => {
-    const cells = names.map((name) => cell(fields[place].get(name)));
+    const cells = names.map((name) => {
+      const links = (row.references ?? []).filter(({ index }) => index === name).flatMap((it) => [", ", linkTo(it)]);
+      return links.length > 0 ? element("td", links.slice(1)) : cell(fields[place].get(name));
+    });
     const anchor = link(unambiguous(row.key), { table, key: row.key });
     return element("tr", [element("td", [anchor], { title: row.key }), ...cells, cell(row.version)]);
   });
   const [isOne, cursors] = [address().has("key"), address().getAll("after")];
-  const lack = isOne ? "No object has this key." : cursors.length > 0 ? "No further objects." : "No objects.";
+  const none = isOne ? "No object has this key." : address().has("index") ? "No object has this value." : "No objects.";
+  const lack = cursors.length > 0 ? "No further objects." : none;
   fill(
     byId("columns"),
     titles.map((title) => element("th", title, { scope: "col" })),
   );
   fill(byId("rows"), lines);
   fill(byId("message"), rows.length > 0 ? "" : lack);
+  fill(byId("links"), isOne && rows[0] ? linksOf(rows[0], referrers) : []);
   fill(byId("object"), isOne && rows[0] ? JSON.stringify(withTimes(rows[0].object), null, 2) : "");
   byId("previous").toggleAttribute("disabled", cursors.length === 0);
   byId("next").toggleAttribute("disabled", next === null);
-  byId("previous").onclick = () => turnTo(table, cursors.slice(0, -1));
-  byId("next").onclick = () => turnTo(table, [...cursors, next ?? ""]);
+  byId("previous").onclick = () => turnTo(cursors.slice(0, -1));
+  byId("next").onclick = () => turnTo([...cursors, next ?? ""]);
   fill(byId("place"), cursors.length > 0 ? `page ${cursors.length + 1}` : "");
 }
 
@@ -313,14 +349,15 @@ function showTable() {
   display.abort();
   display = new AbortController();
   const { signal } = display;
-  const [table, key, after] = [address().get("table"), address().get("key"), address().getAll("after").at(-1)];
+  // Of several `after`, the last one stays.
+  const { table, ...selection } = Object.fromEntries(address());
   doubts.rows = "";
-  showStatus("changes", table === null ? "" : "connecting");
+  showStatus("changes", table === undefined ? "" : "connecting");
   // Browsers allow few connections to a server, so a hidden tab holds no stream.
-  if (table === null || document.hidden) return;
+  if (table === undefined || document.hidden) return;
   byId("next").onclick = null;
   const path = `tables/${encodeURIComponent(table)}`;
-  const query = new URLSearchParams(key !== null ? { key } : after !== undefined ? { after } : {});
+  const query = new URLSearchParams(selection);
   let [changed, drawn] = [1, 0];
   repeat("rows", signal, REDRAW_MS, async () => {
     const wanted = changed;
@@ -350,9 +387,9 @@ function navigate() {
     target.delete("token");
     history.replaceState(null, "", `#${target}`);
   }
-  for (const id of ["columns", "rows", "object", "message", "changes", "place"]) fill(byId(id), "");
+  for (const id of ["index", "columns", "rows", "links", "object", "message", "changes", "place"]) fill(byId(id), "");
   fill(byId("title"), target.get("table") ?? "No table is shown");
-  input("key").value = target.get("key") ?? "";
+  input("value").value = target.get("key") ?? target.get("value") ?? "";
   byId("scroll").scrollTop = 0;
   showTable();
   showOverview();
@@ -365,8 +402,9 @@ byId("login").onsubmit = (event) => {
 };
 byId("search").onsubmit = (event) => {
   event.preventDefault();
-  const [table, key] = [address().get("table") ?? "", input("key").value];
-  location.hash = `${new URLSearchParams(key ? { table, key } : { table })}`;
+  const [table, index, value] = [address().get("table") ?? "", input("index").value, input("value").value];
+  const selection = !value ? {} : index ? { index, value } : { key: value };
+  location.hash = `${new URLSearchParams(Object.entries({ table, ...selection }))}`;
 };
 // A new tab has no token of its own, so it asks the other tabs of this page.
 const tabs = new BroadcastChannel(TOKEN);

@@ -1,4 +1,4 @@
-// Tests the page in headless Chromium, with the lock service and with `stated`. `cargo xtask verify page` builds both first.
+// Tests the page in headless Chromium, with the lock service, the tutorial and `stated`. `cargo xtask verify page` builds them.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { browser, TARGET } from "./programs.js";
 
 /**
@@ -116,6 +117,68 @@ test("the lock service: live rows, text, pages and keys", async (context) => {
 
   cluster.stdin.end();
   await page.locator("#status").getByText("no connection").waitFor();
+});
+
+test("the tutorial: filters, references, and a restart with a fixed token", async (context) => {
+  const [program, address] = [`${TARGET}/debug/examples/jobs`, "127.0.0.1:8104"];
+  const env = { DATA_DIR: mkdtempSync(join(tmpdir(), "page-")), PAGE_TOKEN: "sesame" };
+  execFileSync(program, ["init"], { env });
+  async function start() {
+    const server = spawn(program, ["--listen", address], { env, stdio: "ignore" });
+    while (!(await fetch(`http://${address}/readyz`).catch(() => {}))?.ok) await sleep(50);
+    return server;
+  }
+  let server = await start();
+  const stop = async () => server.kill() && (await once(server, "exit"));
+  context.after(async () => {
+    await stop();
+    rmSync(env.DATA_DIR, { recursive: true });
+  });
+  const page = await browser.newPage({ viewport: { width: 1100, height: 560 } });
+  async function send(/** @type {object} */ data) {
+    const response = await page.request.post(`http://${address}/requests/${crypto.randomUUID()}`, { data });
+    assert(response.ok(), await response.text());
+  }
+  const shows = (/** @type {number[]} */ ids) =>
+    page.waitForFunction(
+      `[...document.querySelectorAll("#rows td:first-child")].map((it) => it.innerText) + "" === "${ids}"`,
+    );
+  for (const name of ["bee", "wasp"]) await send({ Join: { name } });
+  for (let id = 1; id <= 104; id++) {
+    await send({ Submit: { id, worker: id % 2 ? "bee" : "wasp" } });
+    if (id > 3) await send({ Finish: { id } });
+  }
+
+  await page.goto(`http://${address}/inspect#token=sesame&table=job`);
+  await page.getByLabel("Find by").selectOption("state");
+  await page.getByRole("searchbox").fill("waiting");
+  await page.keyboard.press("Enter");
+  await page.locator("#message").getByText("expected `Waiting` or `Done`").waitFor();
+  await page.getByLabel("Find by").waitFor();
+  await page.getByRole("searchbox").fill("Waiting");
+  await page.keyboard.press("Enter");
+  await shows([1, 2, 3]);
+  await send({ Finish: { id: 1 } });
+  await shows([2, 3]);
+  await page.screenshot({ path: `${TARGET}/page/filter.png` });
+
+  await page.getByRole("link", { name: "wasp" }).click();
+  await page.locator("#object").getByText("wasp").waitFor();
+  await page.screenshot({ path: `${TARGET}/page/links.png` });
+  await page.getByRole("link", { name: "job.worker" }).click();
+  await page.getByRole("button", { name: "Next" }).click();
+  await shows([102, 104]);
+  await page.reload();
+  await shows([102, 104]);
+  await page.getByLabel("Find by").waitFor();
+  assert.equal(await page.getByLabel("Find by").inputValue(), "worker");
+
+  await stop();
+  await page.locator("#status.bad").waitFor();
+  server = await start();
+  await send({ Submit: { id: 106, worker: "wasp" } });
+  await shows([102, 104, 106]);
+  await page.locator("#status").getByText("live").waitFor();
 });
 
 test("stated: the token, and tasks without their environment", async (context) => {

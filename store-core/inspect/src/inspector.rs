@@ -10,11 +10,13 @@ use futures_util::FutureExt as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use store_core::{Kind, Schema, Store};
+use store_core::__private::TypeVisitor as _;
+use store_core::{Index, Key, Kind, Schema, Store};
 use store_service::{Commands, ContextCommand, Receipt, ReconcilerStatus, Service};
 
 use crate::changes::{Stop, either};
 use crate::error::HttpError;
+use crate::index::Indexes;
 use crate::metrics::Metrics;
 use crate::probes::probes;
 use crate::routes::{self, Access, Tables};
@@ -33,6 +35,7 @@ use crate::table::{Table, key_text, parse, to_json};
 pub struct Inspector<S: Schema, A = AccessUnchosen> {
     metrics: Metrics<S>,
     tables: Tables<S>,
+    indexes: Indexes,
     readers: Access,
     stop: Stop,
     access: PhantomData<A>,
@@ -62,6 +65,7 @@ impl<S: Schema> Inspector<S> {
         Self {
             metrics: Metrics::new(store),
             tables: Tables::new(),
+            indexes: Indexes::default(),
             readers: Access::Open,
             stop: pending().boxed().shared(),
             access: PhantomData,
@@ -70,12 +74,15 @@ impl<S: Schema> Inspector<S> {
 }
 
 impl<S: Schema, A> Inspector<S, A> {
-    /// Shows a table with all its fields.
+    /// Shows a table with all its fields. If it has `#[derive(Object)]`, this also adds each [index](Self::index) whose keys are `Clone`
+    /// and have serde's traits.
     pub fn table<O>(self) -> Self
     where
         O: Kind<S, Key: Serialize + ToOwned<Owned: DeserializeOwned>> + Serialize,
     {
-        self.table_with(|object: &O| to_json(object))
+        let mut inspector = self.table_with(|object: &O| to_json(object));
+        O::visit_type(&mut inspector.indexes);
+        inspector
     }
 
     /// Shows a table. Of each object, only the key, the version and what `show` returns leave the program.
@@ -104,6 +111,16 @@ impl<S: Schema, A> Inspector<S, A> {
             key_text: ToString::to_string,
             show: Box::new(show),
         })
+    }
+
+    /// Lets readers filter a shown table by one of its indexes. If the index is a reference to another shown table, the page links it in
+    /// both directions. So its keys are no longer hidden, even if `table_with` leaves them out.
+    pub fn index<O: Kind<S>, K>(mut self, index: Index<O, K>) -> Self
+    where
+        K: Key + Serialize + ToOwned<Owned: DeserializeOwned> + ?Sized + 'static,
+    {
+        self.indexes.index(index);
+        self
     }
 
     /// Adds the store's commands to the metrics.
@@ -157,7 +174,13 @@ impl<S: Schema, A> Inspector<S, A> {
     where
         A: HasAccess,
     {
-        routes::router(self.metrics, self.tables, self.readers, self.stop)
+        routes::router(
+            self.metrics,
+            self.tables,
+            self.indexes,
+            self.readers,
+            self.stop,
+        )
     }
 
     /// Returns the [`probes`] and `/metrics`, with the commands and reconcilers that you have added so far. These routes show no objects
@@ -170,6 +193,7 @@ impl<S: Schema, A> Inspector<S, A> {
         Inspector {
             metrics: self.metrics,
             tables: self.tables,
+            indexes: self.indexes,
             readers,
             stop: self.stop,
             access: PhantomData,
@@ -177,7 +201,9 @@ impl<S: Schema, A> Inspector<S, A> {
     }
 
     fn add<O: Kind<S>>(mut self, table: Table<O>) -> Self {
-        self.tables.insert(O::TABLE, Arc::new(table));
+        if self.tables.insert(O::TABLE, Arc::new(table)).is_some() {
+            self.indexes.remove(O::TABLE);
+        }
         self
     }
 }

@@ -7,14 +7,16 @@
 //! | `GET` | returns |
 //! |---|---|
 //! | `/` | the page |
-//! | `/api/overview` | `version`, `has_state`, `watches`, `is_flush_overdue`, `is_checkpoint_failing`, `problems` with their public texts and advice, `tables`, `reconcilers` and `tasks` with their last errors, and `cluster` with its `certificate_expiry` and `members`. Their `differing_tables` come from `compare_members` |
+//! | `/api/overview` | `version`, `has_state`, `watches`, `is_flush_overdue`, `is_checkpoint_failing`, `problems` with their public texts and advice, `tables` with their `indexes`, `reconcilers` and `tasks` with their last errors, and `cluster` with its `certificate_expiry` and `members`. Their `differing_tables` come from `compare_members` |
 //! | `/api/tables/NAME?limit=N&after=KEY` | `rows` in key order, the `next` value for `after`, and the `position` of the state. Default: 50 rows; at most 1 000, or about 4 MiB |
+//! | `/api/tables/NAME?index=INDEX&value=KEY` | the same, with only the rows that have this key in a [shown index](Inspector::index) |
 //! | `/api/tables/NAME?key=KEY` | the same, with one row or none |
 //! | `/api/tables/NAME/changes?after=POSITION` | a line of JSON for each transaction, with `position` and `changes`. At most 64 such streams |
 //! | `/metrics` | the [metrics](#metrics) |
 //!
 //! A row has `key`, `version` and `object`. Write a key that is not a string as JSON: `7`, `["web",80]`. Each response shows the newest
-//! state of this member. If an object has no JSON form, `object` is a text with the reason.
+//! state of this member. If an object has no JSON form, `object` is a text with the reason. A row that refers to other shown objects has
+//! `references`, each with `index`, `table` and `key`. A page's `referrers` are the indexes that refer to its table.
 //!
 //! A member that waits to be added or bootstrapped has no state. Its overview then has `has_state: false` and no tables, a request for rows
 //! gets status 503, and a stream of changes begins when the state has arrived.
@@ -192,6 +194,7 @@ mod probes;
 mod routes;
 mod server;
 
+mod index;
 mod inspector;
 
 pub use bearer::{bearer_token, token_hash};

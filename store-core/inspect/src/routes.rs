@@ -24,6 +24,7 @@ use tokio::sync::Semaphore;
 use crate::bearer::bearer_token;
 use crate::changes::Stop;
 use crate::error::HttpError;
+use crate::index::Indexes;
 use crate::metrics::{Metrics, unix_seconds};
 use crate::table::{AnyTable, Selection};
 use crate::{changes, limits, output, page};
@@ -45,6 +46,7 @@ pub(crate) enum Access {
 struct Api<S: Schema> {
     store: Store<S>,
     tables: Tables<S>,
+    indexes: Indexes,
     metrics: Metrics<S>,
     streams: Arc<Semaphore>,
     stop: Stop,
@@ -66,6 +68,8 @@ impl<S: Schema> Api<S> {
 #[serde(deny_unknown_fields)]
 struct RowsQuery {
     key: Option<String>,
+    index: Option<String>,
+    value: Option<String>,
     after: Option<String>,
     limit: Option<usize>,
 }
@@ -79,12 +83,15 @@ struct ChangesQuery {
 pub(crate) fn router<S: Schema>(
     source: Metrics<S>,
     tables: Tables<S>,
+    mut indexes: Indexes,
     readers: Access,
     stop: Stop,
 ) -> Router {
+    indexes.restrict(|table| tables.contains_key(table));
     let api = Api {
         store: source.store.clone(),
         tables,
+        indexes,
         metrics: source.clone(),
         streams: Arc::new(Semaphore::new(STREAMS_MAX)),
         stop,
@@ -124,7 +131,7 @@ async fn overview<S: Schema>(State(api): State<Arc<Api<S>>>) -> Json<Value> {
     let tables = view
         .table_sizes()
         .filter(|(name, _)| view.has_state() && api.tables.contains_key(name));
-    let tables = tables.map(|(name, objects)| json!({ "name": name, "objects": objects }));
+    let tables = tables.map(|(name, objects)| json!({ "name": name, "objects": objects, "indexes": api.indexes.names(name) }));
     let reconcilers = api.metrics.reconcilers().into_iter().map(|(name, stats)| {
         // The keys of a table are data, and so are the errors that name them.
         let failures = stats
@@ -199,16 +206,23 @@ async fn rows<S: Schema>(
     Query(query): Query<RowsQuery>,
 ) -> Result<Json<Value>, HttpError> {
     let limit = limits::rows(query.limit)?;
-    let selection = match (&query.key, &query.after) {
-        (None, None) => Selection::First,
-        (Some(key), None) => Selection::Key(key),
-        (None, Some(key)) => Selection::After(key),
-        (Some(_), Some(_)) => return Err(HttpError::bad_request("give either `key` or `after`")),
+    let filter = query.index.as_deref().zip(query.value.as_deref());
+    if query.index.is_some() != query.value.is_some() {
+        return Err(HttpError::bad_request("give `index` and `value` together"));
+    }
+    let selection = match (&query.key, filter, query.after.as_deref()) {
+        (None, filter, after) => Selection::Page { filter, after },
+        (Some(key), None, None) => Selection::Key(key),
+        (Some(_), ..) => {
+            return Err(HttpError::bad_request(
+                "give either `key`, or `index` and `after`",
+            ));
+        }
     };
     let (table, view) = (api.table(&name)?, api.store.view());
     limits::require_state(&view)?;
     table
-        .page(&view, selection, limit)
+        .page(&view, &api.indexes, selection, limit)
         .map(Json)
         .map_err(HttpError::bad_request)
 }

@@ -8,23 +8,28 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 use store_core::{Event, Kind, Object, Query, Read as _, Schema, Snapshot, Watch};
 
+use crate::index::Indexes;
 use crate::json;
 use crate::limits::fitting;
 
 /// Which rows to return. Keys are text.
 #[derive(Clone, Copy)]
 pub(crate) enum Selection<'a> {
-    First,
-    After(&'a str),
     Key(&'a str),
+    Page {
+        /// The name of an index, and a key in it.
+        filter: Option<(&'a str, &'a str)>,
+        after: Option<&'a str>,
+    },
 }
 
 /// A table of any kind.
 pub(crate) trait AnyTable<S: Schema>: Send + Sync {
-    /// Returns a page, or why the key is invalid.
+    /// Returns a page, or why the selection is invalid.
     fn page(
         &self,
         view: &Snapshot<S>,
+        indexes: &Indexes,
         selection: Selection<'_>,
         limit: usize,
     ) -> Result<Value, String>;
@@ -57,24 +62,41 @@ impl<S: Schema, O: Kind<S>> AnyTable<S> for Table<O> {
     fn page(
         &self,
         view: &Snapshot<S>,
+        indexes: &Indexes,
         selection: Selection<'_>,
         limit: usize,
     ) -> Result<Value, String> {
         let query = match selection {
-            Selection::First => Query::all(),
-            Selection::After(key) => {
-                (self.parse)(key, |key| Query::key_range((Excluded(key), Unbounded)))?
-            }
             Selection::Key(key) => (self.parse)(key, Query::key)?,
+            Selection::Page { filter, after } => {
+                let rest = match after {
+                    Some(key) => {
+                        (self.parse)(key, |key| Query::key_range((Excluded(key), Unbounded)))?
+                    }
+                    None => Query::all(),
+                };
+                match filter {
+                    Some((index, key)) => indexes.find(index, key)?.and(rest),
+                    None => rest,
+                }
+            }
         };
         let objects: Vec<_> = view.find(query).take(limit + 1).collect();
         let shown = &objects[..fitting(objects.iter().copied()).min(limit)];
-        let rows: Vec<_> = shown.iter().map(|object| self.row(object)).collect();
+        let with_references = |object: &O| {
+            let (mut row, references) = (self.row(object), indexes.references(object));
+            if !references.is_empty() {
+                row["references"] = references.into();
+            }
+            row
+        };
+        let rows: Vec<_> = shown.iter().map(|object| with_references(object)).collect();
         let next = objects
             .get(rows.len())
             .and(rows.last())
             .map(|last| &last["key"]);
-        Ok(json!({ "position": view.position().to_string(), "next": next, "rows": rows }))
+        let (position, referrers) = (view.position().to_string(), indexes.referrers(O::TABLE));
+        Ok(json!({ "position": position, "next": next, "rows": rows, "referrers": referrers }))
     }
 
     fn watch(&self) -> Watch<S> {
@@ -130,22 +152,29 @@ impl KeyText {
     }
 }
 
-/// Reads what [`key_text`] returns.
+/// Makes a query of the text of a primary key.
 pub(crate) fn parse<O>(text: &str, query: fn(&O::Key) -> Query<O>) -> Result<Query<O>, String>
 where
     O: Object<Key: Serialize + ToOwned<Owned: DeserializeOwned>>,
 {
+    let key = parse_key::<O::Key>(text)
+        .map_err(|error| format!("this is not a key of the table {}: {error}", O::TABLE))?;
+    Ok(query(key.borrow()))
+}
+
+/// Reads what [`key_text`] returns.
+pub(crate) fn parse_key<K>(text: &str) -> serde_json::Result<K::Owned>
+where
+    K: Serialize + ToOwned<Owned: DeserializeOwned> + ?Sized,
+{
     // Some types, such as `Bytes`, accept a string although their own text is a list.
-    let has_text = |key: &<O::Key as ToOwned>::Owned| key_text::<O::Key>(key.borrow()) == text;
-    let key = match (
+    let has_text = |key: &K::Owned| key_text::<K>(key.borrow()) == text;
+    match (
         serde_json::from_value(json!(text)),
         serde_json::from_str(text),
     ) {
         (Ok(string), Ok(json)) if !has_text(&string) && has_text(&json) => Ok(json),
         (Err(_), Ok(json)) => Ok(json),
         (string, _) => string,
-    };
-    let key =
-        key.map_err(|error| format!("this is not a key of the table {}: {error}", O::TABLE))?;
-    Ok(query(key.borrow()))
+    }
 }

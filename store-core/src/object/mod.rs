@@ -10,6 +10,8 @@ pub(crate) mod excerpt;
 pub(crate) mod fit;
 pub(crate) mod fnv;
 pub(crate) mod index;
+#[cfg(feature = "derive")]
+pub(crate) mod index_of;
 pub(crate) mod key;
 #[cfg(feature = "derive")]
 pub(crate) mod key_field;
@@ -81,7 +83,7 @@ pub trait Object: Encoding + fmt::Debug + Send + Sync + Sized + 'static {
         let _ = list;
     }
 
-    /// For `store-cli`. The derive says that serde can write and read the type.
+    /// For `store-cli` and `store-inspect`. The derive says that serde can write and read the type.
     #[doc(hidden)]
     fn visit_type(visitor: &mut impl TypeVisitor) {
         visitor.encoded::<Self>();
@@ -116,6 +118,14 @@ pub trait TypeVisitor {
     /// Receives the type of the key field, right after its derived table, if serde can read that type.
     #[cfg(feature = "derive")]
     fn key<O: Object, K: serde::de::DeserializeOwned + std::borrow::Borrow<O::Key>>(&mut self) {}
+
+    /// Receives an index of a derived table, if serde can write and read its keys.
+    #[cfg(feature = "derive")]
+    fn index<O: Object, K>(&mut self, _: index::Index<O, K>)
+    where
+        K: Key + serde::Serialize + ToOwned<Owned: serde::de::DeserializeOwned> + ?Sized + 'static,
+    {
+    }
 }
 
 /// Lends an empty buffer, whose memory the thread uses again.

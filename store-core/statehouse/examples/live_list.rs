@@ -1,10 +1,11 @@
 //! A list of notes on three members, which browsers mirror. `cargo xtask verify page` takes it through faults.
 //!
-//! Without arguments, it writes certificates into the current directory. With an ID from 1 to 3, it runs that member, and serves port 811ID.
+//! Without arguments, it writes certificates into the current directory, and creates the folder `copies`, in which the leader keeps a file
+//! for each note. With an ID from 1 to 3, it runs that member, and serves port 811ID.
 //! `LISTEN` is another address for its peers, `RESTORE` names a backup, and `REVISION=2` plays a release that shows one more field.
 
-use std::env;
 use std::time::Duration;
+use std::{env, fs};
 
 use axum::extract::{Path, State};
 use axum::routing::{get, put};
@@ -47,9 +48,25 @@ impl TypedCommand for Write {
     }
 }
 
+/// Writes the last text of a note to its file.
+async fn copy(_: Store<Tables>, item: Item<Note>) -> Result<Next, Failure> {
+    let path = format!("copies/{}", item.object.id);
+    fs::write(&path, &item.object.text).map_err(|error| format!("cannot write {path}: {error}"))?;
+    Ok(Next::Done)
+}
+
+/// Fails as soon as the folder is gone.
+async fn check_folder() -> Result<(), Failure> {
+    loop {
+        fs::read_dir("copies").map_err(|error| format!("cannot read copies: {error}"))?;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+}
+
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
     let Some(id) = env::args().nth(1) else {
+        fs::create_dir_all("copies")?;
         let authority = Authority::open("authority.key")?;
         return Ok((1..=3).try_for_each(|id| authority.certify(id.to_string()))?);
     };
@@ -65,6 +82,8 @@ async fn main() -> Result<(), Failure> {
 
     let shutdown = Shutdown::on_sigterm(Duration::from_secs(5))?;
     let mut service = Service::new(&store, &shutdown);
+    service.reconcile("copies", Reconciler::new(&store, Query::all()), copy);
+    service.leader_task("folder", |_, _| check_folder());
     let revision: u64 = env::var("REVISION").map_or(Ok(1), |text| text.parse())?;
     let notes = Feed::new(&store).public_keys();
     let notes = notes.map(move |note: &Note| match revision {

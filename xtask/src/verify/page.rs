@@ -7,7 +7,7 @@ use crate::command_line::CommandLine;
 
 pub(super) fn run() -> Result<()> {
     [
-        "cargo build --workspace --bins --example three_members --example live_list",
+        "cargo build --workspace --bins --example three_members --example live_list --example jobs",
         "npm --prefix store-core/inspect/page ci --no-audit --no-fund --ignore-scripts",
         "npm --prefix store-core/inspect/page test",
     ]

@@ -1,5 +1,6 @@
 //! The HTTP API. `page/page.test.js` tests the page in a browser.
 
+mod indexes;
 mod key_texts;
 mod mapped_pages;
 mod numbers;
@@ -255,7 +256,7 @@ async fn statistics_cover_tables_watches_and_reconcilers() {
     }
     assert_eq!(
         get(&router, "/api/overview").await["tables"],
-        json!([{ "name": "user", "objects": 3 }, { "name": "port", "objects": 0 }])
+        json!([{ "name": "user", "objects": 3, "indexes": [] }, { "name": "port", "objects": 0, "indexes": [] }])
     );
 }
 

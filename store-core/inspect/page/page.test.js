@@ -139,10 +139,11 @@ test("the tutorial: filters, references, and a restart with a fixed token", asyn
     const response = await page.request.post(`http://${address}/requests/${crypto.randomUUID()}`, { data });
     assert(response.ok(), await response.text());
   }
-  const shows = (/** @type {number[]} */ ids) =>
-    page.waitForFunction(
-      `[...document.querySelectorAll("#rows td:first-child")].map((it) => it.innerText) + "" === "${ids}"`,
-    );
+  async function shows(/** @type {number[]} */ ids) {
+    const shown = async () => (await page.locator("#rows td:first-child").allInnerTexts()).join();
+    for (const end = Date.now() + 30000; Date.now() < end && (await shown()) !== ids.join();) await sleep(50);
+    assert.equal(await shown(), ids.join());
+  }
   for (const name of ["bee", "wasp"]) await send({ Join: { name } });
   for (let id = 1; id <= 104; id++) {
     await send({ Submit: { id, worker: id % 2 ? "bee" : "wasp" } });

@@ -243,7 +243,8 @@ fn hang_disks(world: &mut World<'_>, victim: &Machine, others: &[&Machine]) {
         world.await_blame(PATIENCE, working, &format!("the disk of {}", victim.name));
         world.progress();
     }
-    world.hold(LONG.saturating_sub(began.elapsed()), || {});
+    // A wrong verdict on an agent waits in line, too. It takes effect only if each heartbeat before it has timed out.
+    world.hold((2 * LIFETIME).saturating_sub(began.elapsed()), || {});
     sabotage_all(&hanging, Sabotage::HangingFlush, false);
 }
 

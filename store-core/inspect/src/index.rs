@@ -10,7 +10,7 @@ use store_core::__private::TypeVisitor;
 use store_core::internal::{for_each_key, target_of};
 use store_core::{Index, Key, Object, Query};
 
-use crate::table::{key_text, parse_key};
+use crate::key_text::{key_text, parse_key};
 
 const OF_ITS_TABLE: &str = "an index is asked only about its own table";
 

@@ -17,10 +17,12 @@ use store_service::{Commands, ContextCommand, Receipt, ReconcilerStatus, Service
 use crate::changes::{Stop, either};
 use crate::error::HttpError;
 use crate::index::Indexes;
+use crate::json::to_value_or_error;
+use crate::key_text::key_text;
 use crate::metrics::Metrics;
 use crate::probes::probes;
 use crate::routes::{self, Access, Tables};
-use crate::table::{Table, key_text, parse, to_json};
+use crate::table::{Table, parse};
 
 /// Builds the page and its read-only API. They show only the tables that you add.
 ///
@@ -80,7 +82,7 @@ impl<S: Schema, A> Inspector<S, A> {
     where
         O: Kind<S, Key: Serialize + ToOwned<Owned: DeserializeOwned>> + Serialize,
     {
-        let mut inspector = self.table_with(|object: &O| to_json(object));
+        let mut inspector = self.table_with(|object: &O| to_value_or_error(object));
         O::visit_type(&mut inspector.indexes);
         inspector
     }

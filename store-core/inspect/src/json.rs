@@ -17,3 +17,8 @@ pub(crate) fn to_value(value: &(impl Serialize + ?Sized)) -> Result<Value> {
     check_finite::<serde_json::Error>(value)?;
     serde_json::to_value(value)
 }
+
+/// Converts a value. An error takes its place, so that one object cannot hide a table.
+pub(crate) fn to_value_or_error(value: &(impl Serialize + ?Sized)) -> Value {
+    to_value(value).unwrap_or_else(|error| format!("cannot be shown as JSON: {error}").into())
+}

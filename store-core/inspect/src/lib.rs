@@ -165,6 +165,7 @@
 
 mod bearer;
 mod json;
+mod key_text;
 
 mod error;
 

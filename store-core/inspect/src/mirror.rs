@@ -24,9 +24,9 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::changes::{CHECK_TIME, Check, Item, Source};
 use crate::encoders::Encoders;
 use crate::error::{FAILED, HttpError};
+use crate::key_text::KeyText;
 use crate::limits::{PAGE_BYTES, ROWS_MAX};
 use crate::output::{Show, no_json_form, one_line};
-use crate::table::KeyText;
 
 /// A portion of the result takes no further object once its JSON has this size.
 const PORTION_BYTES: usize = 128 << 10;

@@ -10,6 +10,8 @@ use crate::message::{Answer, Request};
 /// The answer to a command that this release cannot decode. Clients see it, so it leaves out the error of the decoder.
 const NOT_KNOWN: &str = "the leader runs another release of the server, which does not know this command, or one of its \
     fields; try again after the upgrade";
+const NO_EXECUTOR: &str = "the leader takes no commands of this type now; it may be starting or stopping, or run another release; \
+    try again";
 
 /// The name of a command's type, and the executor of one `Commands`.
 type Entry = (&'static str, Weak<dyn Handler>);
@@ -64,9 +66,14 @@ impl Handler for Dispatcher {
             .filter(|(name, _)| named.is_none_or(|it| it == *name));
         match fitting.find_map(|(_, executor)| executor.upgrade()) {
             Some(executor) => executor.answer(request),
-            None => Box::pin(std::future::ready(
-                not_known("no `Commands` has its type").encode(),
-            )),
+            None => {
+                tracing::warn!(
+                    "no `Commands` has the type of a forwarded command; unless this member is starting or stopping, \
+                    install the same release on all members"
+                );
+                let answer = Answer::Unavailable(NO_EXECUTOR.to_owned());
+                Box::pin(std::future::ready(answer.encode()))
+            }
         }
     }
 }

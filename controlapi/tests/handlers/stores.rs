@@ -30,9 +30,14 @@ pub(crate) fn with_follower() -> (TestStore, TestStore) {
     (open(Minimal::new(LOG_BYTES_MAX).feeding(&follower)), copy)
 }
 
+/// The clock of the stores.
+pub(crate) fn now() -> SystemTime {
+    SystemTime::now() + Duration::from_hours(1)
+}
+
 pub(crate) fn open(log: impl Proposer) -> TestStore {
     let options = StoreOptions {
-        clock: Arc::new(|| SystemTime::now() + Duration::from_hours(1)),
+        clock: Arc::new(now),
         ..StoreOptions::default()
     };
     Store::with_options(log, options).expect("a log in memory always opens")

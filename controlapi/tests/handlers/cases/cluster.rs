@@ -1,7 +1,7 @@
 //! An in-memory cluster for one recorded case.
 
 use std::collections::HashMap;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use controlapi::{Control, Refusal};
 use pollster::block_on;
@@ -13,7 +13,7 @@ use store_objects::{Id, Orchestration, for_kinds};
 
 use super::compare::ANY_CERTIFICATE;
 use super::{Fixture, roots};
-use crate::stores::{TestStore, with_autolock, with_follower};
+use crate::stores::{TestStore, now, with_autolock, with_follower};
 
 /// A store with the case's fixtures, and its control API.
 pub struct Cluster {
@@ -236,14 +236,14 @@ fn base64(bytes: &[u8]) -> String {
         .to_owned()
 }
 
-/// Returns the current time plus a number of hours, such as `-169h`.
+/// Returns the store's time plus a number of hours, such as `-169h`.
 fn time(offset: &str) -> String {
     let hours: i64 = offset
         .trim_end_matches('h')
         .parse()
         .expect("an offset is a number of hours");
     let distance = Duration::from_secs(hours.unsigned_abs() * 3_600);
-    let now = SystemTime::now();
+    let now = now();
     let time = if hours < 0 {
         now - distance
     } else {

@@ -64,17 +64,15 @@ impl Handler for Dispatcher {
         let mut fitting = entries
             .iter()
             .filter(|(name, _)| named.is_none_or(|it| it == *name));
-        match fitting.find_map(|(_, executor)| executor.upgrade()) {
-            Some(executor) => executor.answer(request),
-            None => {
-                tracing::warn!(
-                    "no `Commands` has the type of a forwarded command; unless this member is starting or stopping, \
-                    install the same release on all members"
-                );
-                let answer = Answer::Unavailable(NO_EXECUTOR.to_owned());
-                Box::pin(std::future::ready(answer.encode()))
-            }
+        if let Some(executor) = fitting.find_map(|(_, executor)| executor.upgrade()) {
+            return executor.answer(request);
         }
+        tracing::warn!(
+            "no `Commands` has the type of a forwarded command; unless this member is starting or stopping, install the same release \
+            on all members"
+        );
+        let answer = Answer::Unavailable(NO_EXECUTOR.to_owned());
+        Box::pin(std::future::ready(answer.encode()))
     }
 }
 

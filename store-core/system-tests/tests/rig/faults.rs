@@ -374,8 +374,7 @@ pub(crate) fn restart_in_turn(world: &World<'_>) {
     for machine in world.machines {
         machine.stop(false);
         machine.restart();
-        // No rule bounds a start, which replays the whole log.
-        world.wait(MINUTES, "a restarted machine", || machine.read().is_some());
+        world.wait(PATIENCE, "a restarted machine", || machine.read().is_some());
     }
 }
 

@@ -125,7 +125,10 @@ test("the tutorial: filters, references, and a restart with a fixed token", asyn
   execFileSync(program, ["init"], { env });
   async function start() {
     const server = spawn(program, ["--listen", address], { env, stdio: "ignore" });
-    while (!(await fetch(`http://${address}/readyz`).catch(() => {}))?.ok) await sleep(50);
+    while (!(await fetch(`http://${address}/readyz`).catch(() => {}))?.ok) {
+      assert.equal(server.exitCode ?? server.signalCode, null, "the service has ended");
+      await sleep(50);
+    }
     return server;
   }
   let server = await start();
